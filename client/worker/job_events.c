@@ -200,8 +200,9 @@ static void start_write(struct log_queue *q)
 /* Returns true once `size` more bytes fit, or false if the queue is not draining. */
 static bool await_capacity(struct log_queue *q, size_t size)
 {
-    while (q->bytes + size > (queue_is_refused(q) ? REFUSED_BYTES_MAX : QUEUE_BYTES_MAX) ||
-           (q->bytes > 0 && !atomic_pool_admits(&totals.bytes, job_get_tenant(q->all->job), size))) {
+    while (
+        q->bytes + size > (queue_is_refused(q) ? REFUSED_BYTES_MAX : QUEUE_BYTES_MAX) ||
+        (q->bytes > 0 && !atomic_pool_admits(&totals.bytes, job_get_tenant(q->all->job), size))) {
         totals.bytes.refusals++;
         if (q->code != 0) {
             return false;

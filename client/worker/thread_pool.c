@@ -31,7 +31,7 @@ struct thread_pool {
     const char *name;
     pthread_t monitor;
     pthread_mutex_t lock;
-    pthread_cond_t changed; /* wakes the monitor */
+    pthread_cond_t changed;         /* wakes the monitor */
     TAILQ_HEAD(, user_tasks) queue; /* in the order of their turns */
     struct atomic_pool busy;
     LIST_HEAD(, idle_thread) idle;
@@ -151,7 +151,8 @@ static void pool_add_thread(struct thread_pool *p)
 {
     pthread_t thread;
     bool allowed = p->threads < p->busy.limit || p->threads == p->busy.used; /* the reserve */
-    if (allowed && pool_find_turn(p) != NULL && pthread_create(&thread, NULL, pool_run_thread, p) == 0) {
+    if (allowed && pool_find_turn(p) != NULL &&
+        pthread_create(&thread, NULL, pool_run_thread, p) == 0) {
         p->threads++;
     }
 }

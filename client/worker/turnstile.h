@@ -13,7 +13,12 @@ struct turnstile {
     struct atomic_pool pool;
 };
 #define TURNSTILE_INIT(self, slots) \
-    {PTHREAD_MUTEX_INITIALIZER, TAILQ_HEAD_INITIALIZER((self).waiting), {.limit = (slots)}}
+    { \
+        PTHREAD_MUTEX_INITIALIZER, TAILQ_HEAD_INITIALIZER((self).waiting), \
+        { \
+            .limit = (slots) \
+        } \
+    }
 
 /* Blocks until the caller has a slot. */
 void turnstile_enter(struct turnstile *t, struct tenant_key tenant);

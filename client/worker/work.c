@@ -21,8 +21,8 @@
 #include "storage/env_uv.h"
 
 enum {
-    POLLS_PER_NODE = 4, /* long polls for work that are kept pending at each node */
-    SATURATED_MAX = 16, /* users that a poll lists */
+    POLLS_PER_NODE = 4,      /* long polls for work that are kept pending at each node */
+    SATURATED_MAX = 16,      /* users that a poll lists */
     POLL_TIMEOUT_MS = 15000, /* timeout of a long poll, to which a node replies within 5 s */
     RESULT_TIMEOUT_MS = 20000,
     RETRY_MS = 1000,     /* delay after a failed poll, and period of the timer */
@@ -155,7 +155,8 @@ static void task_begin(struct work_link *l, const Sluice__Work *m, const void *p
     *t = (struct work_task){.worker = w->worker,
                             .work = w,
                             .cut = &w->cut,
-                            .link = l, .tenant = worker_read_tenant(m->tenant),
+                            .link = l,
+                            .tenant = worker_read_tenant(m->tenant),
                             .m = sluice__work__unpack(NULL, n, packed),
                             .payload = xmalloc(len + 1),
                             .len = len,
@@ -220,7 +221,7 @@ static void accept_task(struct work_link *l, const Sluice__Work *m, const void *
     if (crc != 0 && crc != crc32c(0, payload, len)) {
         refuse_task(l, m->id, SLUICE_E_CORRUPT, "the event was corrupted in transit to the worker");
     } else if (!work_pools_admit(w->worker, m, err)) {
- refuse_task(l, m->id, SLUICE_E_BUSY, err);
+        refuse_task(l, m->id, SLUICE_E_BUSY, err);
     } else if (m->invoke != NULL || m->statement != NULL || m->check || m->task != NULL) {
         task_begin(l, m, payload, len);
     }
@@ -277,7 +278,10 @@ static void refill_polls(struct work_link *l)
     Sluice__WorkTenant *saturated[SATURATED_MAX];
     m.saturated = saturated;
     m.n_saturated = list_saturated(w, saturated);
-    while (w->stopping_ms == 0 && l->listed && l->polls < POLLS_PER_NODE && w->tasks < w->worker->work_pools[POOL_TASKS].limit && !work_pools_are_saturated(w->worker, (struct tenant_key){0}) && worker_now_ms() >= l->retry_at_ms &&
+    while (w->stopping_ms == 0 && l->listed && l->polls < POLLS_PER_NODE &&
+           w->tasks < w->worker->work_pools[POOL_TASKS].limit &&
+           !work_pools_are_saturated(w->worker, (struct tenant_key){0}) &&
+           worker_now_ms() >= l->retry_at_ms &&
            sluice_call(l->client, FRAME_WORK_TAKE, &m.base, &o, on_poll_reply, l) == 0) {
         l->polls++;
     }

@@ -25,7 +25,8 @@ struct tenant_key worker_read_tenant(const Sluice__WorkTenant *m)
 void work_pools_init(struct worker *w)
 {
     for (size_t i = 0; i < WORK_POOLS; i++) {
-        w->work_pools[i].limit = i == POOL_STATEMENTS ? w->settings->statements_max : pools[i].limit;
+        w->work_pools[i].limit =
+            i == POOL_STATEMENTS ? w->settings->statements_max : pools[i].limit;
     }
 }
 
@@ -39,7 +40,10 @@ void work_pools_report(const struct worker *w, struct pool_totals *to)
 /* Returns the pool for the task's kind. Function calls have only POOL_TASKS. */
 static enum work_pool get_pool(const Sluice__Work *m)
 {
-    return m->statement != NULL ? POOL_STATEMENTS : m->check ? POOL_CHECKS : m->task != NULL ? POOL_TESTS : POOL_TASKS;
+    return m->statement != NULL ? POOL_STATEMENTS
+           : m->check           ? POOL_CHECKS
+           : m->task != NULL    ? POOL_TESTS
+                                : POOL_TASKS;
 }
 
 static struct tenant_key get_key(const struct atomic_pool *pool, struct tenant_key tenant)

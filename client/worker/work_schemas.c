@@ -24,8 +24,11 @@ static const Sluice__Connection *get_registry(const struct work_task *t)
 enum schema_result work_get_schema(struct work_task *t, uint32_t id, bool waits,
                                    Sluice__Schema **out, char err[ERR_MAX])
 {
-    struct schema_lookup lookup = {
-        .connection = get_registry(t), .id = id, .waits = waits, .cancel = &t->cancelled, .tenant = t->tenant};
+    struct schema_lookup lookup = {.connection = get_registry(t),
+                                   .id = id,
+                                   .waits = waits,
+                                   .cancel = &t->cancelled,
+                                   .tenant = t->tenant};
     return schema_cache_get(t->worker->schemas, &lookup, out, err);
 }
 

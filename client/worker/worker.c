@@ -43,8 +43,9 @@ static size_t worker_raise_file_limit(void)
 
 void worker_open(struct worker *w, const struct worker_settings *s)
 {
-    *w = (struct worker){.settings = s,
-                         .memory = {.pool.limit = s->memory_bytes, .spare.limit = s->memory_bytes / 16}};
+    *w = (struct worker){
+        .settings = s,
+        .memory = {.pool.limit = s->memory_bytes, .spare.limit = s->memory_bytes / 16}};
     w->client = (struct sluice_client_options){.endpoints = s->endpoints,
                                                .agent = "sluice-worker/" SLUICE_VERSION,
                                                .ca = null_if_empty(s->ca),

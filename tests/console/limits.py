@@ -75,6 +75,7 @@ def calls():
         waiting.append(send("/api/records", poll, basic(BOB)))
     first = next(c for c in waiting if c.sock in refused)
     assert api_status(basic(ANN)) == 200
+    assert (receive(send("/health/ready")).status, metrics_status(ANN)) == (200, 200)
     assert len(waiting) > 128 and receive(first).status == 503, len(waiting)
     for connection in waiting:
         if connection.sock is not None:

@@ -68,7 +68,8 @@ void shard_wait_for_memory(struct delivery_shard *s, uint64_t now_ms)
     s->memory_wait_ms = s->memory_wait_ms != 0 ? s->memory_wait_ms : now_ms;
     if (now_ms - s->memory_wait_ms >= REPORT_WAIT_MS && s->error[0] == '\0') {
         snprintf(s->error, sizeof s->error,
-                 "waiting for memory: other batches have reached the worker's 'memory' limit%s", s->delivery->memory->tenant.user != 0 ? " for this job's user" : "");
+                 "waiting for memory: other batches have reached the worker's 'memory' limit%s",
+                 s->delivery->memory->tenant.user != 0 ? " for this job's user" : "");
         log_shard(s, "%s", s->error);
     }
 }

@@ -178,7 +178,8 @@ struct code *code_acquire(struct code_cache *c, const struct code_source *s, cha
     pthread_mutex_lock(&c->lock);
     struct code *code = find_code(c, s->code->sha256.data);
     if ((code == NULL || code->users == 0) && s->tenant.user != 0 &&
-        !atomic_pool_admits(&c->pinned, s->tenant, code != NULL ? code->bytes : FUNCTION_UNPACKED_MAX)) {
+        !atomic_pool_admits(&c->pinned, s->tenant,
+                            code != NULL ? code->bytes : FUNCTION_UNPACKED_MAX)) {
         c->pinned.refusals++;
         err_set(err, "its user's running functions have used their share of the code cache");
         code = NULL;

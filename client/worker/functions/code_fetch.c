@@ -80,13 +80,15 @@ static struct code *acquire_layers(struct function *f, struct code_cache *cache,
         }
         add_to_identity(&identity, f, f->settings->layers[i]->name, code);
     }
-    return acquire_by_identity(cache, (struct code_source){.layers = &layers, .tenant = f->share.tenant}, &identity, err);
+    return acquire_by_identity(
+        cache, (struct code_source){.layers = &layers, .tenant = f->share.tenant}, &identity, err);
 }
 
 struct code *function_acquire_code(struct function *f, struct code_cache *cache,
                                    struct code **layers, char err[ERR_MAX])
 {
-    const struct code_source source = {.code = f->settings->code, .fetch = fetch_code, .user = f, .tenant = f->share.tenant};
+    const struct code_source source = {
+        .code = f->settings->code, .fetch = fetch_code, .user = f, .tenant = f->share.tenant};
     struct strbuf identity = {0};
     add_to_identity(&identity, f, "", source.code);
     struct code *code = acquire_by_identity(cache, source, &identity, err);

@@ -93,7 +93,9 @@ static bool grant_in_order(struct runner_pool *p, bool only_new_users, bool has_
     TAILQ_FOREACH(w, &p->waiting, others)
     {
         struct pool_share *s = w->share;
-        if (w->grant != POOL_NONE || s->closed || exceeds_share(p, s) || (only_new_users && (s->tenant.user == 0 || atomic_pool_usage(&p->busy, s->tenant).user > 0))) {
+        if (w->grant != POOL_NONE || s->closed || exceeds_share(p, s) ||
+            (only_new_users &&
+             (s->tenant.user == 0 || atomic_pool_usage(&p->busy, s->tenant).user > 0))) {
             continue;
         }
         w->runner = take_idle(p, s);
@@ -126,7 +128,8 @@ static const char *describe_shortage(const struct runner_pool *p, const struct p
 {
     return s->closed                              ? "the function is being updated or was deleted"
            : s->max > 0 && s->processes >= s->max ? "all of its processes are in use"
-: exceeds_share(p, s) ? "its user's functions have used their share of the worker's function-memory limit"
+           : exceeds_share(p, s)
+               ? "its user's functions have used their share of the worker's function-memory limit"
            : p->used_kib + s->need_kib > p->max_kib
                ? "another process would exceed the worker's function-memory limit"
                : "the caller stopped waiting";

@@ -373,8 +373,7 @@ static void on_function_connection(struct env_listener *l)
     t->function_open = env_accept(l, &t->function) == 0;
     if (!t->function_open) {
         tunnel_free(t);
-    } else if (r->n_tunnels > FUNCTION_TUNNELS_MAX ||
-               !admitted) {
+    } else if (r->n_tunnels > FUNCTION_TUNNELS_MAX || !admitted) {
         worker_tunnels.refusals++;
         log_failure(r, "any node", "too many connections are open; reuse the SDK's clients");
         tunnel_close(t);

@@ -24,7 +24,7 @@ static bool reserve_waiting(struct query_budget *b, uint64_t kib)
             return false;
         }
         /* Idle engines of all users exit. */
- memory_signal_pressure(&(struct memory){.all = b->memory.all}, worker_now_ms());
+        memory_signal_pressure(&(struct memory){.all = b->memory.all}, worker_now_ms());
         poll(NULL, 0, POLL_MS);
     }
     return true;
@@ -58,7 +58,8 @@ bool query_budget_follow(struct query_budget *b, uint64_t *extra_kib, uint64_t b
                         "its engine has grown to %llu MiB, and this worker's %zu MiB for all "
                         "engines are exhausted%s: raise query-memory, add a worker, or limit the "
                         "query's state with --state-lifetime",
-                        (unsigned long long)kib >> 10, b->memory.all->pool.limit >> 10, describe_share(b));
+                        (unsigned long long)kib >> 10, b->memory.all->pool.limit >> 10,
+                        describe_share(b));
     }
     *extra_kib = needed;
     return true;

@@ -54,8 +54,11 @@ void job_outage_expire(struct job *j, bool at_once)
 enum schema_result job_get_schema(const struct job_schemas *s, uint32_t id, Sluice__Schema **out,
                                   char err[ERR_MAX])
 {
-    struct schema_lookup lookup = {
-        .connection = find_registry(s), .id = id, .waits = s->waits, .cancel = s->cancel, .tenant = job_get_tenant(s->job)};
+    struct schema_lookup lookup = {.connection = find_registry(s),
+                                   .id = id,
+                                   .waits = s->waits,
+                                   .cancel = s->cancel,
+                                   .tenant = job_get_tenant(s->job)};
     if (lookup.connection == NULL) {
         err_set(err,
                 "a batch that began before the last update needs registry '%s': name it in the "

@@ -177,7 +177,8 @@ static bool may_start_fetch(const struct schema_cache *c, const Sluice__Connecti
 }
 
 /* Returns true if the entry's result is current. Otherwise it starts a fetch if it can. */
-static bool refresh_entry(struct schema_cache *c, struct schema_entry *e, const struct schema_lookup *lookup)
+static bool refresh_entry(struct schema_cache *c, struct schema_entry *e,
+                          const struct schema_lookup *lookup)
 {
     if (e->connection != NULL) {
         return false;

@@ -24,7 +24,7 @@ struct schema_lookup {
     bool waits;                /* for a fetch, but not for the end of a backoff */
     const atomic_bool *cancel; /* ends the waiting; may be NULL */
     bool failed;               /* output: the last fetch of an unavailable schema has failed */
-    struct tenant_key tenant; /* for whom a fetch counts */
+    struct tenant_key tenant;  /* for whom a fetch counts */
 };
 
 /* Starts a fetch if one is needed and due. With SCHEMA_FOUND the caller frees *out. Otherwise `err`

@@ -276,7 +276,8 @@ int main(void)
         cmocka_unit_test(test_unpacks),
         cmocka_unit_test(test_stays_inside),
         cmocka_unit_test(test_damaged),
-        cmocka_unit_test(test_users_share_the_cache), cmocka_unit_test(test_folder),
+        cmocka_unit_test(test_users_share_the_cache),
+        cmocka_unit_test(test_folder),
         cmocka_unit_test(test_layers_replace_but_never_follow_links),
     };
     int failed = cmocka_run_group_tests(tests, NULL, NULL);

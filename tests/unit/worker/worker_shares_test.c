@@ -2,6 +2,7 @@
 #include <semaphore.h>
 #include <setjmp.h>
 #include <stdarg.h>
+#include <stdio.h>
 #include <unistd.h>
 
 #include <cmocka.h>
@@ -47,17 +48,17 @@ static void test_hanging_tasks(void **state)
     const struct atomic_pool *busy = thread_pool_get_busy(pool);
     for (size_t i = 0; i < 56; i++) {
         tasks[i].run = hang;
-        thread_pool_submit(pool, (struct tenant_key){0}, key_of("bob"), &tasks[i]);
+        thread_pool_submit(pool, key_of("bob"), &tasks[i]);
     }
     await_count(&busy->used, 12);
-    thread_pool_submit(pool, (struct tenant_key){0}, key_of("ann"), &quick);
+    thread_pool_submit(pool, key_of("ann"), &quick);
     await_count(&completed, 1);
     for (size_t i = 56; i < 60; i++) {
         tasks[i].run = hang;
-        thread_pool_submit(pool, (struct tenant_key){0}, (struct tenant_key){0}, &tasks[i]);
+        thread_pool_submit(pool, (struct tenant_key){0}, &tasks[i]);
     }
     await_count(&busy->used, 16);
-    thread_pool_submit(pool, (struct tenant_key){0}, key_of("admin"), &quick);
+    thread_pool_submit(pool, key_of("admin"), &quick);
     await_count(&completed, 2);
     assert_int_equal(atomic_pool_usage(busy, key_of("bob")).user, 12);
     for (size_t i = 0; i < 60; i++) {
@@ -109,7 +110,8 @@ static void test_function_processes(void **state)
         struct runner *r;
         pool_share_open(&shares[i], 1, 0);
         shares[i].tenant = key_of(i == 0 ? "bob" : "ann");
-        while (runner_pool_acquire(&pool, &shares[i], &(struct function_call){0}, &r, err) == POOL_START) {
+        while (runner_pool_acquire(&pool, &shares[i], &(struct function_call){0}, &r, err) ==
+               POOL_START) {
             n[i]++;
         }
         assert_non_null(strstr(err, "their share"));
@@ -130,7 +132,8 @@ static unsigned start_tasks(struct worker *w, Sluice__Work m, size_t len, const 
 {
     char err[ERR_MAX], account[] = "1", name[16];
     snprintf(name, sizeof name, "%s", user);
-    Sluice__WorkTenant tenant = {.account = account, .user = name, .administrator = key_of(user).administrator};
+    Sluice__WorkTenant tenant = {
+        .account = account, .user = name, .administrator = key_of(user).administrator};
     m.tenant = &tenant;
     const struct work_task t = {.worker = w, .m = &m, .len = len, .tenant = key_of(user)};
     unsigned n = 0;
@@ -147,11 +150,11 @@ static void test_tasks_from_nodes(void **state)
         Sluice__Work m;
         size_t len;
         unsigned first;
-    } cases[] = {{{.statement = &(Sluice__Statement){0}}, 0, 1},
+    } cases[] = {{{.statement = &(Sluice__Statement)SLUICE__STATEMENT__INIT}, 0, 1},
                  {{.check = true}, 0, 2},
-                 {{.task = &(Sluice__JobTaskReply){0}}, 0, 24},
-                 {{.invoke = &(Sluice__Invoke){0}}, 0, 196},
-                 {{.invoke = &(Sluice__Invoke){0}}, 4 << 20, 49}};
+                 {{.task = &(Sluice__JobTaskReply)SLUICE__JOB_TASK_REPLY__INIT}, 0, 24},
+                 {{.invoke = &(Sluice__Invoke)SLUICE__INVOKE__INIT}, 0, 196},
+                 {{.invoke = &(Sluice__Invoke)SLUICE__INVOKE__INIT}, 4 << 20, 49}};
     for (size_t i = 0; i < ARRAY_LEN(cases); i++) {
         struct worker w = {.settings = &(struct worker_settings){.statements_max = 2}};
         work_pools_init(&w);
@@ -192,8 +195,8 @@ static void test_slots_in_turn(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_hanging_tasks), cmocka_unit_test(test_buffer_memory),
-        cmocka_unit_test(test_query_memory), cmocka_unit_test(test_function_processes),
+        cmocka_unit_test(test_hanging_tasks),    cmocka_unit_test(test_buffer_memory),
+        cmocka_unit_test(test_query_memory),     cmocka_unit_test(test_function_processes),
         cmocka_unit_test(test_tasks_from_nodes), cmocka_unit_test(test_slots_in_turn)};
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

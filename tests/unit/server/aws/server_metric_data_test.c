@@ -128,6 +128,21 @@ static void in_cbor(void **state)
     assert_int_equal(read_as(parse_tree, deep, sizeof deep)[0], '!');
 }
 
+static void a_user_evicts_only_their_own_series(void **state)
+{
+    (void)state;
+    struct metric_series *s = calloc(1, sizeof *s);
+    for (unsigned i = 0; i < METRIC_SERIES_MAX + 10; i++) {
+        char labels[32];
+        snprintf(labels, sizeof labels, "s%u", i);
+        const struct tenant tenant = {"1", i == 0 ? "ann" : "bob", false};
+        metric_series_add(s, &tenant, labels, &(struct metric_datum){0}, i);
+    }
+    assert_string_equal(s->v[0].labels, "s0");
+    assert_int_equal(s->pool.used, METRIC_SERIES_MAX);
+    metric_series_free(s);
+}
+
 static void series(void **state)
 {
     (void)state;
@@ -184,7 +199,8 @@ static void packed(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {cmocka_unit_test(forms), cmocka_unit_test(in_cbor),
-                                       cmocka_unit_test(series), cmocka_unit_test(packed)};
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(forms), cmocka_unit_test(in_cbor), cmocka_unit_test(series),
+        cmocka_unit_test(a_user_evicts_only_their_own_series), cmocka_unit_test(packed)};
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

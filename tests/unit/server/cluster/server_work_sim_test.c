@@ -1,6 +1,6 @@
 /* Tests function invocations on simulated nodes. A node hands them to workers and reports the true
  * outcome, even if a worker or caller disconnects. */
-#include "tests/unit/server/cluster/server_users_fixture.h"
+#include "tests/unit/server/cluster/server_shares_fixture.h"
 
 #include "proto/job.h"
 
@@ -157,10 +157,59 @@ STORY(workers_and_callers_die)
     run_ms(w, 100);
 }
 
+static void one_lane_with_auth(struct settings *s, unsigned node)
+{
+    auth_on(s, node);
+    s->lanes = 1;
+}
+
+/* Bob fills the queue. Others still get in, and do not wait for his backlog. */
+STORY(users_share_the_queue)
+{
+    w->tune = one_lane_with_auth;
+    world_open(w, 1);
+    struct client *admin = sign_in_admin(w, &(struct user){0});
+    const struct user keys[] = {make_team_user(admin, "bob"), make_team_user(admin, "ann")};
+    struct client *bob = sign_in_user(w, &keys[0]), *ann = sign_in_user(w, &keys[1]);
+    change_function(admin, CHANGE(CREATE));
+    change_function(admin, CHANGE(CODE));
+    uint32_t event;
+    CHECK(await_work(admin, poll_work(admin), &event) == 0);
+    struct fair_pool *tasks = find_pool(w, "work_tasks"), *bytes = find_pool(w, "work_memory");
+    tasks->limit = 8;
+    for (unsigned i = 0; i < 6; i++) {
+        invoke(bob, "f", "b");
+    }
+    CHECK(await_outcome(bob, invoke(bob, "f", "b"), 100, "pool work_tasks") == SLUICE_E_BUSY);
+    bytes->limit = bytes->used / 6 * 8;
+    tasks->limit = 100;
+    CHECK(await_outcome(bob, invoke(bob, "f", "b"), 100, "pool work_memory") == SLUICE_E_BUSY);
+    tasks->limit = 8;
+    invoke(ann, "f", "aa");
+    run_ms(w, 10);
+    invoke(admin, "f", "rrr");
+    for (unsigned size = 1; size <= 8; size++) {
+        finish_work(admin, await_work(admin, poll_work(admin), &event), "");
+        CHECK(event == (size <= 3 ? size : 1));
+    }
+    CHECK(tasks->used == 0 && bytes->used == 0);
+
+    /* A gather ends too soon to hold its slot, so Bob's are counted directly. */
+    struct fair_pool *gathers = find_pool(w, "job_status_requests");
+    fair_pool_take(gathers, &(struct tenant){"000000000000", "bob", false}, 49);
+    Sluice__JobStatusQuery query = SLUICE__JOB_STATUS_QUERY__INIT;
+    query.kind = SLUICE__JOB_KIND__FUNCTION;
+    query.name = TEXT("f");
+    CHECK(request_code(ann, FRAME_JOB_STATUS, &query) == 0 && gathers->refusals == 0);
+    request_code(bob, FRAME_JOB_STATUS, &query);
+    CHECK(gathers->refusals > 0 && gathers->used == 49);
+}
+
 int main(int argc, char **argv)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_call_meets_a_worker),
+        cmocka_unit_test(users_share_the_queue),
         cmocka_unit_test(what_cannot_be_called),
         cmocka_unit_test(workers_and_callers_die),
     };
