@@ -27,6 +27,7 @@ endif()
 #   expat        answers of S3, which are XML; used by client/remote alone, which the node links for its object store
 #   libseccomp   the filter of system calls that a node puts itself under; used by server/node/sandbox_calls.c alone. It knows the calls of each processor
 #   jansson      JSON output of the CLI and status pages; configuration and lines of the log agent
+#   jose         verifies the signatures of OpenID Connect tokens
 #   PCRE2        users' patterns on log lines, with a bound on the work of a match; used by client/agent,
 #                and by server/kafka/groups for subscriptions to topics by pattern
 #   libcbor      CBOR of the Kinesis endpoint, its streaming decoder alone; used by server/aws

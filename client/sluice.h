@@ -67,7 +67,12 @@ struct sluice_client_options {
     void (*rewound)(void *user, const char *message);
 };
 
-/* Fills in what is NULL and the environment tells: SLUICE_ENDPOINTS, SLUICE_CA, SLUICE_CERT, SLUICE_KEY, AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY. Empty variables count as none. */
+/* Fills in what is NULL and the environment tells: SLUICE_ENDPOINTS, SLUICE_CA, SLUICE_CERT, SLUICE_KEY, AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY. Empty variables count as none.
+ * For a role, access_key and secret_key have two more forms:
+ * - the token (AWS_SESSION_TOKEN) and the secret of temporary credentials;
+ * - the role's ARN (SLUICE_ROLE_ARN; "arn:" for the only role that matches) and the path of an
+ *   OpenID Connect token (SLUICE_TOKEN_FILE), which is read for each connection. These variables
+ *   take precedence. The token is sent only over TLS or to a loopback address. */
 void sluice_client_environment(struct sluice_client_options *o);
 /* Connections are opened when first needed: this call does no I/O, but for reading the files that the options name. *out is ended by sluice_client_close(). 0 or SLUICE_E_INVALID
  * (an endpoint cannot be read), SLUICE_E_UNAUTHENTICATED (ca, cert or key cannot be used: `trouble` is told why), SLUICE_E_MEMORY. options NULL: all defaults. */

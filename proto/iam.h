@@ -1,4 +1,4 @@
-/* iam.h: the operations of an IamRequest, and the names and ARNs of roles and policies. Pure. */
+/* iam.h: the operations of an IamRequest, and the names and ARNs of its resources. Pure. */
 #ifndef SLUICE_IAM_H
 #define SLUICE_IAM_H
 
@@ -11,8 +11,15 @@ enum {
     IAM_PATH_MAX = 256,
     IAM_ARN_SIZE = 512,
     IAM_SESSION_POLICY_ARNS_MAX = 10,
-    IAM_SESSION_DEFAULT_S = 3600
+    IAM_SESSION_POLICY_MAX = 2048,
+    IAM_SESSION_DEFAULT_S = 3600,
+    IAM_SESSION_MAX_S = 43200,
+    IAM_CLIENT_IDS_MAX = 100,
+    IAM_THUMBPRINTS_MAX = 5,
+    IAM_WEB_TOKEN_MAX = 20000
 };
+
+#define IAM_NAME_CHARACTERS "characters from A-Z a-z 0-9 + = , . @ _ -"
 
 /* The value of JobInfo.role that removes a job's role. */
 #define IAM_NO_ROLE "none"
@@ -54,7 +61,18 @@ enum {
     X(UntagRole, iam, ROLE, true) \
     X(UpdateAssumeRolePolicy, iam, ROLE, true) \
     X(UpdateRole, iam, ROLE, true) \
-    X(UpdateRoleDescription, iam, ROLE, true)
+    X(UpdateRoleDescription, iam, ROLE, true) \
+    X(AddClientIDToOpenIDConnectProvider, iam, PROVIDER, true) \
+    X(CreateOpenIDConnectProvider, iam, PROVIDER, true) \
+    X(DeleteOpenIDConnectProvider, iam, PROVIDER, true) \
+    X(GetOpenIDConnectProvider, iam, PROVIDER, false) \
+    X(ListOpenIDConnectProviderTags, iam, PROVIDER, false) \
+    X(ListOpenIDConnectProviders, iam, ALL, false) \
+    X(RemoveClientIDFromOpenIDConnectProvider, iam, PROVIDER, true) \
+    X(TagOpenIDConnectProvider, iam, PROVIDER, true) \
+    X(UntagOpenIDConnectProvider, iam, PROVIDER, true) \
+    X(UpdateOpenIDConnectProviderThumbprint, iam, PROVIDER, true) \
+    X(UpdateOpenIDConnectProvider, iam, PROVIDER, true) /* not in AWS */
 
 enum iam_op {
 #define X(name, service, resource, changes) IAM_##name,
@@ -62,7 +80,7 @@ enum iam_op {
 #undef X
 };
 
-enum iam_resource { IAM_ON_ALL, IAM_ON_ROLE, IAM_ON_POLICY };
+enum iam_resource { IAM_ON_ALL, IAM_ON_ROLE, IAM_ON_POLICY, IAM_ON_PROVIDER };
 
 struct iam_operation {
     const char *name, *action; /* "GetRole", "iam:GetRole" */
@@ -86,9 +104,16 @@ struct iam_name {
 };
 
 /* Parses an ARN, or a plain name, for which account and path are empty. Returns false if the
- * string is neither. */
+ * string is neither. A provider's name is its URL without the scheme; the URL is accepted too. */
 bool iam_name_parse(enum iam_resource type, const char *string, struct iam_name *out);
+/* Returns the type as it is written in an ARN. */
+const char *iam_resource_noun(enum iam_resource type);
 void iam_arn_format(char out[IAM_ARN_SIZE], enum iam_resource type, const char *partition,
                     const char *account, const char *path, const char *name);
+
+/* Returns true for an HTTP or HTTPS URL whose host is 127.0.0.1, [::1] or localhost. */
+bool iam_url_is_loopback(const char *url);
+/* Returns true if the URL can be that of an OpenID Connect provider. */
+bool iam_issuer_is_valid(const char *url);
 
 #endif

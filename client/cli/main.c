@@ -11,6 +11,7 @@
 #include <stdlib.h>
 #include <unistd.h>
 
+#include "client/cli/access/provider.h"
 #include "client/cli/access/role.h"
 #include "client/cli/backup/store_points.h"
 #include "client/cli/backup/store_verify.h"
@@ -54,6 +55,8 @@ const struct cli_command *const cli_commands[] = {
     &cli_quota_set, &cli_quota_delete, &cli_quota_list, &cli_quota_usage,
     &cli_role_create, &cli_role_update, &cli_role_list, &cli_role_describe, &cli_role_delete,
     &cli_role_attach, &cli_role_detach, &cli_role_policy, &cli_role_assume,
+    &cli_provider_create, &cli_provider_update, &cli_provider_list, &cli_provider_describe,
+    &cli_provider_delete,
     &cli_policy_set, &cli_policy_list, &cli_policy_show, &cli_policy_delete, &cli_policy_attach, &cli_policy_detach,
     &cli_audit_show, &cli_audit_verify,
     &cli_dev_command,

@@ -45,6 +45,7 @@ static const struct overview_row right_rows[] = {
     {"user", "Manage users, access keys"},
     {"quota", "Set quotas, and show who uses what"},
     {"role", "Manage and assume roles"},
+    {"provider", "Manage OpenID Connect providers for single sign-on"},
     {"policy", "Manage access policies"},
     {"key", "Manage encryption keys"},
     {"cert", "Manage TLS certificates"},

@@ -6,9 +6,27 @@
 
 #include "client/lib/client_impl.h"
 #include "proto/hello_proof.h"
+#include "proto/iam.h"
+#include "proto/util/str.h"
 #include "storage/tls/env_tls_conn.h"
 
 enum { REFUSED_REST_MS = 300 };
+
+/* Returns the contents of the token file, which the caller frees. They are empty if the file is
+ * unusable, or if others could read the connection. */
+static char *read_web_token(const struct sluice_client *c, const struct env_conn *conn)
+{
+    char peer[96], *token = xcalloc(IAM_WEB_TOKEN_MAX + 1, 1);
+    env_conn_peer(conn, peer, sizeof peer);
+    struct env_file *file;
+    if ((tls_conn_secure(conn) || str_has_prefix(peer, "127.") || str_has_prefix(peer, "[::1]")) &&
+        env_file_open(c->env, c->options.secret_key, ENV_OPEN_READ, &file) == 0) {
+        ssize_t n = env_file_pread(c->env, file, token, IAM_WEB_TOKEN_MAX + 1, 0);
+        token[n > 0 && n <= IAM_WEB_TOKEN_MAX ? n : 0] = '\0';
+        env_file_close(c->env, file);
+    }
+    return token;
+}
 
 uint8_t *hello_pack(const struct sluice_client *c, const struct env_conn *conn, size_t *n)
 {
@@ -19,7 +37,11 @@ uint8_t *hello_pack(const struct sluice_client *c, const struct env_conn *conn, 
     hello.version_max = FRAME_VERSION;
     hello.agent = (char *)(uintptr_t)o->agent;
     hello.role = SLUICE__HELLO__ROLE__CLIENT;
-    if (o->access_key != NULL && (tls_conn_binding(conn, binding) || !tls_conn_secure(conn))) { /* nothing is proved over TLS that could be told on elsewhere */
+    char *token = NULL;
+    if (o->access_key != NULL && hello_names_role(o->access_key)) {
+        hello.access_key = (char *)(uintptr_t)o->access_key;
+        hello.web_token = token = read_web_token(c, conn);
+    } else if (o->access_key != NULL && (tls_conn_binding(conn, binding) || !tls_conn_secure(conn))) { /* nothing is proved over TLS that could be told on elsewhere */
         hello.access_key = (char *)(uintptr_t)o->access_key;
         hello.time_ms = env_wall_ms(c->env);
         hello_proof(o->access_key, o->secret_key, hello.time_ms, binding, proof);
@@ -32,7 +54,9 @@ uint8_t *hello_pack(const struct sluice_client *c, const struct env_conn *conn, 
         hello.job = (char *)(uintptr_t)o->job;
         hello.job_account = o->job_account != NULL ? (char *)(uintptr_t)o->job_account : hello.job_account;
     }
-    return message_pack(&hello.base, n);
+    uint8_t *packed = message_pack(&hello.base, n);
+    str_free_secret(token);
+    return packed;
 }
 
 bool hello_taken(struct node *n, const struct answer *a)

@@ -11,6 +11,7 @@
 #include "client/worker/functions/functions.h"
 #include "client/worker/job_archives.h"
 #include "client/worker/schemas/schema_cache.h"
+#include "proto/hello_proof.h"
 #include "proto/base.h"
 #include "proto/job.h"
 #include "proto/jobs/descriptor.h"
@@ -59,7 +60,8 @@ void worker_open(struct worker *w, const struct worker_settings *s)
         w->client.secret_key = environment.secret_key;
     }
     /* A key that logs in to the cluster is not an AWS key. */
-    unsigned options = w->client.access_key != NULL ? AWS_SKIP_ENVIRONMENT_KEY : 0;
+    bool has_key = w->client.access_key != NULL && !hello_names_role(w->client.access_key);
+    unsigned options = has_key ? AWS_SKIP_ENVIRONMENT_KEY : 0;
     w->s3_role = (struct s3_role){s->s3_role_buckets, aws_credentials_open(environ, options)};
     snprintf(w->name, sizeof w->name, "%.*s", (int)sizeof w->name - 1, s->name);
     if (w->name[0] == '\0') {

@@ -45,6 +45,8 @@ void role_unit_parse(struct access_unit *u, const struct access_object *o);
 void role_unit_parse_aws_policies(struct access_unit *u);
 /* Returns the caller's role. Returns NULL if it was deleted, or lacks its stored policy. */
 const struct access_unit *role_unit_find(const struct access *a, const struct caller *c);
+/* Evaluates the trust policy, with the role's tags, for a service or a web identity. */
+bool role_unit_trusts(const struct access_unit *u, struct policy_request r);
 /* These evaluate a role's own policies, its boundary, and the session policy with this id. An
  * absent boundary or session policy allows everything. */
 enum policy_effect role_evaluate_policies(const struct access *a, const struct access_unit *u,

@@ -77,6 +77,7 @@ int acting_begin(const struct rights *r, struct caller *caller, const char *acco
         memcpy(next.worker.user, caller->user, sizeof next.worker.user);
         memcpy(next.worker.access_key, caller->access_key, sizeof next.worker.access_key);
         next.worker.name_freed_ms = caller->name_freed_ms;
+        next.worker.session = caller->session;
     }
     memcpy(next.job, full, sizeof next.job);
     memcpy(next.account, account, sizeof next.account);
@@ -98,6 +99,7 @@ bool acting_is_valid(const struct rights *r, const struct caller *caller, char e
         memcpy(worker.access_key, caller->worker.access_key, sizeof worker.access_key);
         memcpy(worker.source, caller->source, sizeof worker.source);
         worker.name_freed_ms = caller->worker.name_freed_ms;
+        worker.session = caller->worker.session;
         worker.secure = caller->secure;
         if (!access_still(r->access, &worker)) {
             return err_fail(err, "the worker's user or access key was disabled or deleted");

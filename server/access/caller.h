@@ -43,7 +43,7 @@ struct caller {
     /* For which job he acts, "delivery:logs" (acting.h); "": none. `account` and `user` are the owner's then, and `worker` is who acts. */
     char job[CALLER_JOB_MAX + 1];
     struct { char account[13], user[CALLER_NAME_SIZE], access_key[CALLER_KEY_MAX + 1];
-             uint64_t name_freed_ms; } worker;
+             uint64_t name_freed_ms; struct caller_session session; } worker;
     uint64_t ticket_until_ms;                 /* a worker with his ticket, good until then by the wall clock: it may only read streams (ticket.h). 0: he came himself */
     struct caller_session session;
     uint64_t name_freed_ms; /* distinguishes users of the same name (server/state/freed_names.h) */

@@ -11,6 +11,22 @@
 /* The protobuf key of DelegationPrefix.delegation: field 2047, length-delimited. */
 static const uint8_t prefix_key[] = {0xfa, 0x7f};
 
+/* Returns `m`, or NULL if there is no session. */
+static Sluice__RoleSession *session_to_message(const struct caller_session *s,
+                                               Sluice__RoleSession *m)
+{
+    if (s->role_id == 0) {
+        return NULL;
+    }
+    sluice__role_session__init(m);
+    m->role_id = s->role_id;
+    m->name = STRING(s->name);
+    m->policy_id = s->policy_id;
+    m->issued_ms = s->issued_ms;
+    m->expires_ms = s->expires_ms;
+    return m;
+}
+
 Sluice__Caller *caller_to_message(const struct caller *c, struct caller_message *storage)
 {
     Sluice__Caller *m = &storage->caller;
@@ -32,16 +48,9 @@ Sluice__Caller *caller_to_message(const struct caller *c, struct caller_message 
         m->worker->user = STRING(c->worker.user);
         m->worker->access_key = STRING(c->worker.access_key);
         m->worker->name_freed_ms = c->worker.name_freed_ms;
+        m->worker->session = session_to_message(&c->worker.session, &storage->worker_session);
     }
-    if (caller_is_role(c)) {
-        m->session = &storage->session;
-        sluice__role_session__init(m->session);
-        m->session->role_id = c->session.role_id;
-        m->session->name = STRING(c->session.name);
-        m->session->policy_id = c->session.policy_id;
-        m->session->issued_ms = c->session.issued_ms;
-        m->session->expires_ms = c->session.expires_ms;
-    }
+    m->session = session_to_message(&c->session, &storage->session);
     return m;
 }
 
@@ -65,7 +74,8 @@ bool caller_from_message(const Sluice__Caller *m, struct caller *c)
         return false;
     }
     if (w != NULL && !(COPY(c->worker.account, w->account) && COPY(c->worker.user, w->user) &&
-                       COPY(c->worker.access_key, w->access_key))) {
+                       COPY(c->worker.access_key, w->access_key) &&
+                       (w->session == NULL || session_from_message(w, &c->worker.session)))) {
         return false;
     }
     if (m->session != NULL ? !session_from_message(m, &c->session)

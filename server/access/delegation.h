@@ -31,6 +31,7 @@ int delegation_decode(struct delegation *d, const struct access *a, const uint8_
 bool delegation_is_ahead(const struct delegation *d, const struct rights *r);
 
 struct caller_message {
+    Sluice__RoleSession worker_session;
     Sluice__Caller caller, worker;
     Sluice__RoleSession session;
     uint8_t policy[SESSION_POLICY_PACKED_MAX]; /* for session_policy_attach() */

@@ -4,6 +4,7 @@
 #include "proto/aws_partition.h"
 #include "proto/error.h"
 #include "proto/unpack.h"
+#include "proto/util/strbuf.h"
 #include "server/access/access_impl.h"
 #include "server/access/managed_policy.h"
 #include "server/access/request_context.h"
@@ -16,26 +17,40 @@ struct iam_question {
     struct map_resource resource;
     struct request_context context;
     Sluice__ManagedPolicy *policy;
+    Sluice__OidcProvider *provider;
     const char *boundary; /* of the stored role */
 };
 
-static bool creates_resource(const struct iam_operation *op)
+bool iam_creates_resource(const struct iam_operation *op)
 {
-    return op->id == IAM_CreateRole || op->id == IAM_CreatePolicy;
+    return op->id == IAM_CreateRole || op->id == IAM_CreatePolicy ||
+           op->id == IAM_CreateOpenIDConnectProvider;
+}
+
+bool iam_removes_tags(const struct iam_operation *op)
+{
+    return op->id == IAM_UntagRole || op->id == IAM_UntagPolicy ||
+           op->id == IAM_UntagOpenIDConnectProvider;
+}
+
+const char *iam_request_name(const Sluice__IamRequest *m, const struct iam_operation *op)
+{
+    return op->resource == IAM_ON_ROLE       ? m->role
+           : op->resource == IAM_ON_PROVIDER ? m->provider
+                                             : m->policy;
 }
 
 bool iam_request_target(const Sluice__IamRequest *m, const struct iam_operation *op,
                         struct iam_name *out)
 {
     memset(out, 0, sizeof *out);
-    if (op->resource != IAM_ON_ALL &&
-        !iam_name_parse(op->resource, op->resource == IAM_ON_ROLE ? m->role : m->policy, out)) {
+    if (op->resource != IAM_ON_ALL && !iam_name_parse(op->resource, iam_request_name(m, op), out)) {
         return false;
     }
     if (out->account[0] != '\0') {
-        return !creates_resource(op);
+        return !iam_creates_resource(op);
     }
-    if (creates_resource(op)) {
+    if (iam_creates_resource(op) && op->resource != IAM_ON_PROVIDER) {
         snprintf(out->path, sizeof out->path, "%s", m->path[0] != '\0' ? m->path : "/");
     }
     return (size_t)snprintf(out->account, sizeof out->account, "%s", m->account) <
@@ -75,6 +90,7 @@ static void question_init(struct iam_question *x, const struct rights *r,
 static void question_deinit(struct iam_question *x)
 {
     sluice__managed_policy__free_unpacked(x->policy, NULL);
+    sluice__oidc_provider__free_unpacked(x->provider, NULL);
     request_context_deinit(&x->context);
 }
 
@@ -89,6 +105,16 @@ static void question_set_tags(struct iam_question *x, Sluice__Tag *const *tags, 
 static const char *question_load_target(struct iam_question *x, const struct access *a,
                                         const struct iam_operation *op, const struct iam_name *name)
 {
+    if (op->resource == IAM_ON_PROVIDER) {
+        const struct access_object *o =
+            access_state_find(a->state, ACCESS_PROVIDER, name->account, name->name);
+        x->provider =
+            o != NULL ? sluice__oidc_provider__unpack(unpack_memory(), o->n, o->body) : NULL;
+        if (x->provider != NULL) {
+            question_set_tags(x, x->provider->tags, x->provider->n_tags);
+        }
+        return "/";
+    }
     if (op->resource == IAM_ON_POLICY) {
         x->policy = managed_policy_load(unpack_memory(), a->state, name);
         if (x->policy == NULL) {
@@ -116,7 +142,7 @@ static void question_set_target(struct iam_question *x, const struct rights *r,
     }
     const char *partition = aws_partition(r->region);
     const char *named = name->path[0] != '\0' ? name->path : "/";
-    const char *stored = r->access != NULL && !creates_resource(op)
+    const char *stored = r->access != NULL && !iam_creates_resource(op)
                              ? question_load_target(x, r->access, op, name)
                              : NULL;
     iam_arn_format(x->arn, op->resource, partition, name->account, stored != NULL ? stored : named,
@@ -144,13 +170,13 @@ static struct span span_from_string(const char *s)
 static void question_add_keys(struct iam_question *x, const struct access *a,
                               const struct iam_operation *op, const Sluice__IamRequest *m)
 {
-    bool tags = creates_resource(op) || op->id == IAM_TagRole || op->id == IAM_TagPolicy;
+    bool tags = iam_creates_resource(op) || op->id == IAM_TagRole || op->id == IAM_TagPolicy ||
+                op->id == IAM_TagOpenIDConnectProvider;
     for (size_t i = 0; tags && i < m->n_tags; i++) {
         request_context_tag(&x->context, span_from_string(m->tags[i]->key),
                             span_from_string(m->tags[i]->value));
     }
-    for (size_t i = 0; (op->id == IAM_UntagRole || op->id == IAM_UntagPolicy) && i < m->n_untag;
-         i++) {
+    for (size_t i = 0; iam_removes_tags(op) && i < m->n_untag; i++) {
         request_context_untag(&x->context, span_from_string(m->untag[i]));
     }
     if (op->id == IAM_AttachRolePolicy || op->id == IAM_DetachRolePolicy) {
@@ -174,10 +200,19 @@ static int question_decide(struct iam_question *x, const struct access *a,
         return err_code(SLUICE_E_NOT_READY, err,
                         "this node has not loaded the users and policies yet");
     }
+    if (op->resource == IAM_ON_PROVIDER && op->changes &&
+        strcmp(x->q.caller->account, a->account) != 0) {
+        return err_code(SLUICE_E_DENIED, err,
+                        "only users of the cluster's own account may perform %s, because nodes "
+                        "connect to providers",
+                        op->action);
+    }
     question_add_keys(x, a, op, m);
     int code = access_allows(a, &x->q, NULL, err);
-    if (code == SLUICE_E_OK && creates_resource(op) && m->n_tags > 0) {
-        x->q.action = op->resource == IAM_ON_ROLE ? "iam:TagRole" : "iam:TagPolicy";
+    if (code == SLUICE_E_OK && iam_creates_resource(op) && m->n_tags > 0) {
+        x->q.action = op->resource == IAM_ON_ROLE       ? "iam:TagRole"
+                      : op->resource == IAM_ON_PROVIDER ? "iam:TagOpenIDConnectProvider"
+                                                        : "iam:TagPolicy";
         code = access_allows(a, &x->q, NULL, err);
         x->q.action = code == SLUICE_E_OK ? op->action : x->q.action;
     }
@@ -195,6 +230,14 @@ static void describe_request(const struct iam_question *x, const struct iam_oper
         snprintf(asked->detail, sizeof asked->detail, "session %s", m->session);
     } else if (op->resource == IAM_ON_ROLE && policy[0] != '\0') {
         snprintf(asked->detail, sizeof asked->detail, "policy %s", policy);
+    } else if (op->resource == IAM_ON_PROVIDER) {
+        struct strbuf detail = strbuf_fixed(asked->detail, sizeof asked->detail);
+        for (size_t i = 0; i < m->n_settings; i++) {
+            strbuf_printf(&detail, "%ssets %s", i > 0 ? ", " : "", m->settings[i]->key);
+        }
+        for (size_t i = 0; i < m->n_client_ids; i++) {
+            strbuf_printf(&detail, "%sclient id %s", detail.len > 0 ? ", " : "", m->client_ids[i]);
+        }
     }
 }
 

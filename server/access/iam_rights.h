@@ -6,7 +6,12 @@
 #include "server/access/rights.h"
 #include "sluice.pb-c.h"
 
-/* Finds the role or policy that a request is about, or just the account for a list. The path is
+/* Returns true if the operation creates a role, a policy or a provider. */
+bool iam_creates_resource(const struct iam_operation *op);
+bool iam_removes_tags(const struct iam_operation *op);
+/* Returns the request's field that names its target. */
+const char *iam_request_name(const Sluice__IamRequest *m, const struct iam_operation *op);
+/* Finds the resource that a request is about, or just the account for a list. The path is
  * empty unless the request names one. Returns false if the name is malformed. */
 bool iam_request_target(const Sluice__IamRequest *m, const struct iam_operation *op,
                         struct iam_name *out);

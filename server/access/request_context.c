@@ -107,6 +107,12 @@ void request_context_add(struct request_context *x, const char *key, const char 
     }
 }
 
+void request_context_add_list(struct request_context *x, const char *key, const char *const *values,
+                              unsigned n)
+{
+    add_values(x, concat(x, key, (struct span){"", 0}), values, n);
+}
+
 bool request_context_finish(struct request_context *x)
 {
     for (unsigned i = 0; i < REQUEST_LISTS && !x->failed; i++) {

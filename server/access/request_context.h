@@ -32,6 +32,9 @@ void request_context_encryption(struct request_context *x, struct span key, stru
 void request_context_service(struct request_context *x, const char *name); /* adds kms:ViaService */
 /* Adds any key, unless the value is empty. `key` must outlive the context. */
 void request_context_add(struct request_context *x, const char *key, const char *value);
+/* Adds a key with any number of values. Copies only the key. */
+void request_context_add_list(struct request_context *x, const char *key, const char *const *values,
+                              unsigned n);
 /* Adds the collected key lists as multi-valued condition keys. Call it once, after all other
  * additions. Returns false if any allocation failed. */
 bool request_context_finish(struct request_context *x);

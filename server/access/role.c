@@ -200,13 +200,8 @@ enum policy_effect role_evaluate_session(const struct access *a, const struct ac
     return effect;
 }
 
-bool role_trusts_service(const struct access *a, const char *account, const char *name,
-                         const char *service, const char *source_arn, uint64_t now_ms)
+bool role_unit_trusts(const struct access_unit *u, struct policy_request r)
 {
-    const struct access_unit *u = access_unit_find(a, ACCESS_ROLE, account, name);
-    if (u == NULL || u->policy == NULL) {
-        return false;
-    }
     struct policy_value tags[TAGS_MAX];
     struct strbuf keys[TAGS_MAX] = {0};
     unsigned n_tags = (unsigned)min_u64(u->role->n_tags, TAGS_MAX);
@@ -214,6 +209,24 @@ bool role_trusts_service(const struct access *a, const char *account, const char
         const Sluice__Tag *tag = u->role->tags[i];
         strbuf_printf(&keys[i], POLICY_KEY_OF_TAGS "%s", tag->key);
         tags[i] = (struct policy_value){keys[i].data, (const char *const *)&tag->value, 1};
+    }
+    r.resource = "*";
+    r.principal = "";
+    r.more = tags;
+    r.n_more = n_tags;
+    bool trusts = policy_judge(u->policy, &r, NULL) == POLICY_ALLOWS;
+    for (unsigned i = 0; i < n_tags; i++) {
+        strbuf_free(&keys[i]);
+    }
+    return trusts;
+}
+
+bool role_trusts_service(const struct access *a, const char *account, const char *name,
+                         const char *service, const char *source_arn, uint64_t now_ms)
+{
+    const struct access_unit *u = access_unit_find(a, ACCESS_ROLE, account, name);
+    if (u == NULL || u->policy == NULL) {
+        return false;
     }
     const char *job = source_arn + strlen(source_arn);
     while (job > source_arn && job[-1] != ':' && job[-1] != '/') {
@@ -232,17 +245,9 @@ bool role_trusts_service(const struct access *a, const char *account, const char
         {policy_keys[POLICY_KEY_CURRENT_TIME], &now, 1},
         {policy_keys[POLICY_KEY_EPOCH_TIME], &now, 1}};
     const struct policy_request r = {.action = "sts:AssumeRole",
-                                     .resource = "*",
-                                     .principal = "",
                                      .account = "",
                                      .service = service,
                                      .context = context,
-                                     .n_context = ARRAY_LEN(context),
-                                     .more = tags,
-                                     .n_more = n_tags};
-    bool trusts = policy_judge(u->policy, &r, NULL) == POLICY_ALLOWS;
-    for (unsigned i = 0; i < n_tags; i++) {
-        strbuf_free(&keys[i]);
-    }
-    return trusts;
+                                     .n_context = ARRAY_LEN(context)};
+    return role_unit_trusts(u, r);
 }

@@ -2,9 +2,10 @@
 #include "server/access/session_token.h"
 
 #include "proto/error.h"
+#include "proto/hello_proof.h"
 #include "server/access/delegation.h"
 
-static const struct ticket_format format = {"Sluice1", "sluice role session"};
+static const struct ticket_format format = {HELLO_SESSION_PREFIX, "sluice role session"};
 static const char temporary_key_prefix[4] = {'A', 'S', 'I', 'A'};
 
 int session_token_issue(const struct keyring *k, struct env *env, const char *partition,

@@ -54,7 +54,8 @@ bool console_serves(uint8_t kind)
 {
     const struct request_info *i = request_info(kind);
     return i != NULL && i->sender == REQUEST_CALL && kind != FRAME_WORK_TAKE &&
-           kind != FRAME_WORK_DONE && kind != FRAME_JOB_TASK && kind != FRAME_JOB_METRICS;
+           kind != FRAME_WORK_DONE && kind != FRAME_JOB_TASK && kind != FRAME_JOB_METRICS &&
+           kind != FRAME_SIGN_ON;
 }
 
 /* Returns true for the requests that a read-only console refuses. This includes Invoke, because a

@@ -78,8 +78,11 @@ static enum reserve_tier classify_iam(const struct rights *r, const void *messag
     case IAM_DeleteRolePolicy:
     case IAM_DetachRolePolicy:
     case IAM_DeletePolicyVersion:
+    case IAM_DeleteOpenIDConnectProvider:
+    case IAM_RemoveClientIDFromOpenIDConnectProvider:
         return RESERVE_ALL;
     case IAM_UpdateAssumeRolePolicy:
+    case IAM_UpdateOpenIDConnectProvider:
     case IAM_PutRolePermissionsBoundary:
     case IAM_CreatePolicyVersion:
     case IAM_SetDefaultPolicyVersion:

@@ -2,6 +2,7 @@
  * its certificate, as far as its listener accepts them. A node's certificate is not accepted (K12).
  *
  * Clients treat SASL_AUTHENTICATION_FAILED as final, so a temporary failure only disconnects. */
+#include "server/access/web_identity.h"
 #include "server/front/front.h"
 #include "server/kafka/connection.h"
 #include "server/kafka/handlers.h"
@@ -10,8 +11,15 @@
 
 enum { NONCE_BYTES = 16 };
 
-enum sasl_mechanism { MECHANISM_PLAIN, MECHANISM_SCRAM_256, MECHANISM_SCRAM_512, MECHANISMS };
-static const char *const mechanism_names[MECHANISMS] = {"PLAIN", "SCRAM-SHA-256", "SCRAM-SHA-512"};
+enum sasl_mechanism {
+    MECHANISM_PLAIN,
+    MECHANISM_SCRAM_256,
+    MECHANISM_SCRAM_512,
+    MECHANISM_BEARER,
+    MECHANISMS
+};
+static const char *const mechanism_names[MECHANISMS] = {"PLAIN", "SCRAM-SHA-256", "SCRAM-SHA-512",
+                                                        "OAUTHBEARER"};
 
 struct kafka_sasl {
     enum sasl_mechanism mechanism;
@@ -30,6 +38,13 @@ bool kafka_sasl_expects_bare_token(const struct kafka_connection *c)
     return c->sasl != NULL && c->sasl->bare_tokens;
 }
 
+size_t kafka_unauthenticated_limit(const struct kafka_connection *c)
+{
+    return c->sasl != NULL && c->sasl->mechanism == MECHANISM_BEARER
+               ? KAFKA_BEARER_BYTES_MAX
+               : KAFKA_UNAUTHENTICATED_BYTES_MAX;
+}
+
 void kafka_sasl_free(struct kafka_connection *c)
 {
     free(c->sasl);
@@ -39,7 +54,7 @@ void kafka_sasl_free(struct kafka_connection *c)
 /* ---- outcomes ---- */
 
 /* Closes the connection if the caller has too many. No response is written after that. */
-static void accept_caller(struct kafka_connection *c, const struct caller *caller)
+void kafka_accept_caller(struct kafka_connection *c, const struct caller *caller)
 {
     struct lane *l = c->front->lane;
     if (!kafka_front_admit(c, caller)) {
@@ -99,6 +114,10 @@ bool kafka_needs_credentials(const struct kafka_connection *c)
 
 bool kafka_authenticate(struct kafka_connection *c)
 {
+    if (kafka_session_has_ended(c)) {
+        refuse_caller(c, "", KAFKA_SESSION_ENDED);
+        return false;
+    }
     if (c->caller.kind != CALLER_NOBODY) {
         return true;
     }
@@ -110,7 +129,7 @@ bool kafka_authenticate(struct kafka_connection *c)
              : listener->scram   ? "SASL with an access key"
                                  : "a user's certificate");
     if (identify_without_sasl(c, &caller, reason)) {
-        accept_caller(c, &caller);
+        kafka_accept_caller(c, &caller);
         return c->slot.taken;
     }
     refuse_caller(c, "", reason);
@@ -118,6 +137,17 @@ bool kafka_authenticate(struct kafka_connection *c)
 }
 
 /* ---- SASL ---- */
+
+/* A token can be replayed like a password, so it needs a listener that offers PLAIN. */
+static bool is_offered(const struct kafka_connection *c, enum sasl_mechanism m)
+{
+    const struct kafka_listener *listener = c->port->listener;
+    if (m == MECHANISM_BEARER) {
+        return listener->plain && auth_is_on(c) &&
+               access_state_count(access_get_state(c->front->lane->access), ACCESS_PROVIDER) > 0;
+    }
+    return m == MECHANISM_PLAIN ? listener->plain : listener->scram;
+}
 
 void kafka_handle_sasl_handshake(struct kafka_call *call)
 {
@@ -128,12 +158,13 @@ void kafka_handle_sasl_handshake(struct kafka_call *call)
     response->n_mechanisms = 0;
     enum sasl_mechanism chosen = MECHANISMS;
     for (enum sasl_mechanism m = 0; m < MECHANISMS; m++) {
-        if (m == MECHANISM_PLAIN ? c->port->listener->plain : c->port->listener->scram) {
+        if (is_offered(c, m)) {
             response->mechanisms[response->n_mechanisms++] = mechanism_names[m];
             chosen = strcmp(request->mechanism, mechanism_names[m]) == 0 ? m : chosen;
         }
     }
-    if (c->caller.kind != CALLER_NOBODY || c->sasl != NULL) {
+    bool renews = c->principal != NULL && chosen == MECHANISM_BEARER && call->version > 0;
+    if ((c->caller.kind != CALLER_NOBODY && !renews) || c->sasl != NULL) {
         response->error_code = KAFKA_E_ILLEGAL_SASL_STATE;
         kafka_connection_reject(c, "a connection can authenticate only once");
     } else if (chosen == MECHANISMS) {
@@ -206,7 +237,7 @@ static void authenticate_plain(struct kafka_call *call)
             return;
         }
     }
-    accept_caller(call->connection, &caller);
+    kafka_accept_caller(call->connection, &caller);
     send_token(call, "");
 }
 
@@ -255,7 +286,7 @@ static void finish_scram(void *arg)
         fail_sasl(call, scram->name, "the SCRAM proof does not match the access key's secret");
         return;
     }
-    accept_caller(c, &caller);
+    kafka_accept_caller(c, &caller);
     send_token(call, server_final);
 }
 
@@ -270,6 +301,8 @@ void kafka_handle_sasl_authenticate(struct kafka_call *call)
         kafka_call_respond(call);
     } else if (sasl->mechanism == MECHANISM_PLAIN) {
         authenticate_plain(call);
+    } else if (sasl->mechanism == MECHANISM_BEARER) {
+        kafka_authenticate_bearer(call);
     } else if (!sasl->challenged) {
         begin_scram(call);
     } else {

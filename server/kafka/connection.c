@@ -119,6 +119,7 @@ static void free_connection(struct kafka_connection *c)
     struct kafka_front *f = c->front;
     kafka_slots_release(c->slots);
     kafka_sasl_free(c);
+    free(c->principal);
     admission_release(f->lane, &c->slot);
     front_client_close(c->shards);
     TAILQ_REMOVE(&f->connections, c, link);

@@ -14,6 +14,7 @@
 enum {
     /* The largest request. */
     KAFKA_UNAUTHENTICATED_BYTES_MAX = 8 << 10,
+    KAFKA_BEARER_BYTES_MAX = 24 << 10, /* with an OAUTHBEARER token */
     KAFKA_PRODUCE_BYTES_MAX = 32 << 20,
     KAFKA_REQUEST_BYTES_MAX = 8 << 20,
 
@@ -98,6 +99,8 @@ struct kafka_connection {
     char account[13];
     bool has_codecs;             /* by ApiVersions, the client decodes all of Kafka's codecs */
     struct kafka_sasl *sasl;     /* not NULL during a SASL exchange */
+    char *principal;             /* OAUTHBEARER: the issuer and the subject; otherwise NULL */
+    uint64_t session_ends_ms;    /* OAUTHBEARER: by the monotonic clock */
     struct front_client *shards; /* not NULL once it is authenticated */
     struct kafka_slot slots[KAFKA_SLOTS];
 
@@ -187,5 +190,19 @@ bool kafka_needs_credentials(const struct kafka_connection *c);
 /* Returns true if the next frame is a SASL token without a header. */
 bool kafka_sasl_expects_bare_token(const struct kafka_connection *c);
 void kafka_sasl_free(struct kafka_connection *c);
+/* Returns the size of the largest request that needs no authentication. */
+size_t kafka_unauthenticated_limit(const struct kafka_connection *c);
+/* Ends the first authentication. Closes the connection if the caller is not admitted. */
+void kafka_accept_caller(struct kafka_connection *c, const struct caller *caller);
+
+static inline bool kafka_session_has_ended(const struct kafka_connection *c)
+{
+    return c->principal != NULL && env_now_ms(c->front->lane->env) >= c->session_ends_ms;
+}
+#define KAFKA_SESSION_ENDED "the client did not reauthenticate before its token expired"
+
+/* ---- oauthbearer.c ---- */
+
+void kafka_authenticate_bearer(struct kafka_call *call);
 
 #endif

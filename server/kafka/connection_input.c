@@ -153,7 +153,7 @@ bool kafka_input_process(struct kafka_connection *c)
         if (!connection_admits(c, is_produce)) {
             return is_complete;
         }
-        if (len > KAFKA_UNAUTHENTICATED_BYTES_MAX && !kafka_authenticate(c)) {
+        if (len > kafka_unauthenticated_limit(c) && !kafka_authenticate(c)) {
             return false;
         }
         if (!is_complete && !is_large) {

@@ -160,6 +160,9 @@ static const char *find_timeout(struct kafka_connection *c, uint64_t now, bool c
     if (kafka_needs_credentials(c) && now - c->accepted_ms > KAFKA_AUTHENTICATION_MS) {
         return "the client did not authenticate in time";
     }
+    if (kafka_session_has_ended(c)) {
+        return KAFKA_SESSION_ENDED;
+    }
     if (sends_too_slowly(c, now, crowded)) {
         return "the client is sending a request too slowly";
     }

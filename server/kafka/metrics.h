@@ -13,6 +13,7 @@
     X(connections_timed_out_total, "counter", "Kafka connections closed because the client was idle or too slow.") \
     X(protocol_errors_total, "counter", "Kafka connections closed because of a malformed, oversized or unsupported request.") \
     X(authentication_failures_total, "counter", "Kafka connections closed because of missing, wrong or revoked credentials.") \
+    X(reauthentications_total, "counter", "Kafka sessions renewed with another OAUTHBEARER token.") \
     X(received_bytes_total, "counter", "Bytes received from Kafka clients.") \
     X(sent_bytes_total, "counter", "Bytes sent to Kafka clients.") \
     X(memory_bytes, "gauge", "Memory held by Kafka requests and responses, without fetched records.") \

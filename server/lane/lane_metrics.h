@@ -19,6 +19,18 @@
       "Connections refused, or closed because of a protocol error.") \
     X(tls_failures_total, "tls_failures_total", "counter", \
       "Connections that failed with a TLS error, usually a rejected certificate.") \
+    X(sign_on_sessions_total, "sign_on_sessions_total", "counter", \
+      "Sessions started or renewed with an OpenID Connect token.") \
+    X(sign_on_refused_total, "sign_on_refused_total", "counter", \
+      "OpenID Connect tokens that were invalid, or that the role did not trust.") \
+    X(sign_on_unavailable_total, "sign_on_unavailable_total", "counter", \
+      "Sign-on requests that must be retried, because of the provider or the load.") \
+    X(oidc_refreshes_total, "oidc_refreshes_total", "counter", \
+      "Attempts to fetch the keys of an OpenID Connect provider.") \
+    X(oidc_refresh_failures_total, "oidc_refresh_failures_total", "counter", \
+      "Failed attempts to fetch the keys of an OpenID Connect provider.") \
+    X(oidc_providers_failing, "oidc_providers_failing", "gauge", \
+      "OpenID Connect providers whose keys this node currently cannot fetch.") \
     X(origin_refused_total, "origin_refused_total", "counter", \
       "Browser requests refused because their origin is not in allowed-origins.") \
     X(bytes_received_total, "received_bytes_total", "counter", "Bytes received from clients.") \

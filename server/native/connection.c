@@ -347,6 +347,7 @@ static bool may_take(struct connection *c)
     case CONNECTION_CHECKING:
     case CONNECTION_RELAY:
     case CONNECTION_CLOSING: return false;
+    case CONNECTION_SIGN_ON: return !c->close_when_sent && c->n_requests < 2; /* one, and a ping */
     case CONNECTION_PEER_CONTROL:
     case CONNECTION_CLIENT: break;
     }
@@ -368,6 +369,10 @@ static void take_frame(struct connection *c, struct frame *f)
     }
     if (f->kind == FRAME_HELLO) {
         connection_refuse(c, SLUICE_E_PROTOCOL, f->correlation, "a second HELLO");
+        return;
+    }
+    if (c->state == CONNECTION_SIGN_ON && f->kind != FRAME_SIGN_ON && f->kind != FRAME_PING) {
+        connection_refuse(c, SLUICE_E_UNAUTHENTICATED, f->correlation, "credentials are required");
         return;
     }
     if (c->state == CONNECTION_PEER_LINK) {
@@ -588,10 +593,9 @@ static bool of_removed(const struct connection *c)
     return may_do_more && c->caller.kind == CALLER_NODE && lane_node_removed(c->lane, c->caller.node);
 }
 
-/* What came by a ticket ends with it. */
-static bool ticket_over(const struct connection *c)
+static bool has_expired(const struct connection *c)
 {
-    return c->caller.ticket_until_ms != 0 && env_wall_ms(c->lane->env) >= c->caller.ticket_until_ms;
+    return c->closes_at_ms != 0 && env_wall_ms(c->lane->env) >= c->closes_at_ms;
 }
 
 /* Its clients are to ask nodes that know what is going on. */
@@ -628,9 +632,10 @@ void connections_tick(struct lane *l)
         case CONNECTION_PEER_CONTROL: over = idle > CONNECTION_IDLE_MS; break;
         case CONNECTION_PEER_LINK: over = idle > CONNECTION_PEER_IDLE_MS; break;
         case CONNECTION_RELAY: over = connection_relay_expired(c, idle); break;
+        case CONNECTION_SIGN_ON:
         case CONNECTION_CLOSING: break;
         }
-        if (over || ticket_over(c) || of_removed(c) || (c->close_when_sent && idle > CONNECTION_HELLO_MS)) {
+        if (over || has_expired(c) || of_removed(c) || (c->close_when_sent && idle > CONNECTION_HELLO_MS)) {
             connection_close(c);
         } else if (c->memory_waiter.delayed) {
             connection_progress(c); /* one that holds much is not queued */

@@ -24,7 +24,9 @@ enum {
     CONNECTION_PEER_IDLE_MS = 5000,      /* a link without a whole frame: its liveness records come every 50 ms */
     CONNECTION_UNSENT_MAX = 8 << 20,     /* bytes of answers that wait for the client to read */
     CONNECTION_REQUEST_BYTES_MAX = 16 << 20, /* payload bytes of unanswered requests */
-    CONNECTION_HELLO_MESSAGE_MAX = 8192,
+    CONNECTION_HELLO_MESSAGE_MAX = 24 << 10, /* fits an OpenID Connect token */
+    /* A session's connection closes early, so that its client reconnects before any denial. */
+    CONNECTION_SESSION_MARGIN_MS = 5000,
     /* A payload under way from a client: bounded by time, as others may wait for its place. */
     CONNECTION_RECEIVE_SMALL = 64 << 10, /* below this it is not counted */
     CONNECTION_RECEIVE_MS = 10000, CONNECTION_RECEIVE_BYTES_PER_MS = 64,
@@ -35,7 +37,7 @@ enum {
     CONNECTION_SUBSCRIPTIONS_MAX = 10000 /* of one connection: an endpoint has those of all its clients on one */
 };
 
-enum connection_state { CONNECTION_HELLO, CONNECTION_CHECKING, CONNECTION_CLIENT, CONNECTION_PEER_LINK, CONNECTION_PEER_CONTROL, CONNECTION_RELAY, CONNECTION_CLOSING };
+enum connection_state { CONNECTION_HELLO, CONNECTION_CHECKING, CONNECTION_CLIENT, CONNECTION_PEER_LINK, CONNECTION_PEER_CONTROL, CONNECTION_RELAY, CONNECTION_CLOSING, CONNECTION_SIGN_ON };
 
 struct connection {
     struct env_conn conn;
@@ -74,6 +76,7 @@ struct connection {
     bool strip_extras;            /* the client has not sent Hello.extras */
     bool jobs;                    /* shared by a worker's jobs: each request names its job */
     struct rights_memo *rights;   /* request_rights.c: of a user, what he may do for certain. NULL: nothing was asked yet */
+    uint64_t closes_at_ms;        /* by the wall clock; 0: its credentials do not expire */
     /* peers */
     bool names_callers;           /* says whose requests it passes on */
     uint32_t peer_node;
@@ -106,6 +109,12 @@ void connection_close(struct connection *c);
 /* connection_hello.c: the first frame. */
 void connection_hello(struct connection *c, const struct frame *f);
 void connection_send_hello_reply(struct connection *c, uint64_t correlation);
+/* Completes the Hello of a client whose c->caller is authenticated. */
+void connection_admit_client(struct connection *c, const Sluice__Hello *m, uint64_t correlation);
+/* connection_sign_on.c: takes over a Hello with a token or for SIGN_ON. Returns false for others. */
+bool connection_sign_on(struct connection *c, const Sluice__Hello *m, uint64_t correlation);
+/* Like session_token_open(), and also checks the expiry. */
+int connection_open_session(const struct connection *c, const char *token, struct caller *caller, char *secret, char err[ERR_MAX]);
 /* connection_relay.c: connects an authenticated peer to another node, or refuses it. */
 void connection_relay_open(struct connection *c, uint32_t node, uint64_t correlation);
 /* Returns true if a relayed connection has been silent for too long. */

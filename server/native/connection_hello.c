@@ -11,8 +11,7 @@
 #include "proto/util/err.h"
 #include "raft/links_move.h"
 #include "server/access/access.h"
-#include "server/access/session_policy.h"
-#include "server/access/ticket.h"
+#include "server/access/session_token.h"
 #include "server/audit/audit.h"
 #include "server/control/formation/formation.h"
 #include "server/control/peer_client.h"
@@ -236,8 +235,11 @@ static int by_proof(struct connection *c, const Sluice__Hello *m, char why[ERR_M
     struct caller caller = {0};
     char of_ticket[TICKET_SECRET_MAX + 1];
     int code = 0;
-    if (ticket_has_prefix(m->access_key)) {
-        code = by_ticket(c, m, &caller, of_ticket, why);
+    size_t n = strlen(m->access_key);
+    bool session = n > CALLER_KEY_MAX && session_token_has_prefix(m->access_key, n);
+    if (session || ticket_has_prefix(m->access_key)) {
+        code = session ? connection_open_session(c, m->access_key, &caller, of_ticket, why)
+                       : by_ticket(c, m, &caller, of_ticket, why);
         if (code != 0) {
             return code;
         }
@@ -254,7 +256,7 @@ static int by_proof(struct connection *c, const Sluice__Hello *m, char why[ERR_M
                     : "access key %.64s: this node currently cannot decrypt access key secrets",
                 named);
         if (code == SLUICE_E_UNAUTHENTICATED && strncmp(m->access_key, "ASIA", 4) == 0) {
-            err_append(why, "; temporary credentials work only at the AWS endpoint");
+            err_append(why, "; temporary credentials also need AWS_SESSION_TOKEN");
         }
         return code;
     }
@@ -333,8 +335,27 @@ static int act(struct connection *c, const Sluice__Hello *m, char why[ERR_MAX])
 static void hello_client(struct connection *c, const Sluice__Hello *m, uint64_t correlation)
 {
     char why[ERR_MAX];
-    int code = lane_removed(c->lane, why) ? SLUICE_E_REFUSED : identify(c, m, why);
-    if (code == 0 && (m->job[0] != '\0' || m->jobs) && c->caller.ticket_until_ms != 0) {
+    bool removed = lane_removed(c->lane, why);
+    if (!removed && connection_sign_on(c, m, correlation)) {
+        return;
+    }
+    int code = removed ? SLUICE_E_REFUSED : identify(c, m, why);
+    if (code != 0) {
+        connection_refuse(c, code, correlation, why);
+    } else {
+        connection_admit_client(c, m, correlation);
+    }
+}
+
+void connection_admit_client(struct connection *c, const Sluice__Hello *m, uint64_t correlation)
+{
+    char why[ERR_MAX];
+    int code = 0;
+    c->closes_at_ms = c->caller.ticket_until_ms;
+    if (c->closes_at_ms == 0 && c->caller.session.expires_ms != 0) {
+        c->closes_at_ms = c->caller.session.expires_ms - CONNECTION_SESSION_MARGIN_MS;
+    }
+    if ((m->job[0] != '\0' || m->jobs) && c->caller.ticket_until_ms != 0) {
         snprintf(why, sizeof why,
                  "a connection that reads streams for a statement cannot act for a job");
         code = SLUICE_E_DENIED;

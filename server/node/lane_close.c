@@ -11,6 +11,7 @@
 #include "server/native/connection.h"
 #include "server/node/lane_watch.h"
 #include "server/node/node_impl.h"
+#include "server/oidc/sign_on.h"
 #include "server/shard/shard.h"
 #include "server/tiering/store/lane_store.h"
 #include "server/work/work.h"
@@ -66,6 +67,7 @@ static void drain_here(struct lane *l, void *arg)
     }
     if (l->number == 0) {
         work_close(l);
+        sign_on_close(l);
     }
     compaction_close(l);
     connections_close_all(l);

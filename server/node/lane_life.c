@@ -25,6 +25,7 @@
 #include "server/node/lane_watch.h"
 #include "server/node/node_config.h"
 #include "server/node/node_impl.h"
+#include "server/oidc/sign_on.h"
 #include "server/shard/shard.h"
 #include "server/tiering/store/lane_store.h"
 #include "server/tiering/store/store_role.h"
@@ -298,6 +299,7 @@ static void tick(struct env_timer *t)
         lane_audit_tick(l);
         if (l->number == 0 && !l->closing) {
             node_peers_keep(lane_node(l));
+            sign_on_tick(l);
             heap_trim_tick(lane_node(l));
             node_warn_of_unlisted_peers(lane_node(l));
         }

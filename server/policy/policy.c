@@ -160,6 +160,22 @@ bool policy_names_retired(const struct policy *p)
     return has_principal_above(p, PRINCIPAL_SERVICE);
 }
 
+bool policy_names_providers(const struct policy *p)
+{
+    return has_principal_above(p, PRINCIPAL_RETIRED);
+}
+
+uint64_t policy_count_operands(const struct policy *p)
+{
+    uint64_t n = 0;
+    for (const struct policy_statement *s = p->statements; s < p->statements + p->n; s++) {
+        for (unsigned i = 0; i < s->n_conditions; i++) {
+            n += s->conditions[i].n;
+        }
+    }
+    return n;
+}
+
 static bool role_matches(const struct policy_principal *p, const struct policy_request *r,
                          bool any_path)
 {
@@ -188,8 +204,13 @@ static enum policy_effect principals_apply(const struct policy_principals *princ
         const struct policy_principal *p = &principals->v[i];
         bool same_account = strcmp(p->account, r->account) == 0;
         switch (p->kind) {
-        case PRINCIPAL_ANYBODY: user = true; break;
-        case PRINCIPAL_ACCOUNT: account = account || same_account; break;
+        /* Only its provider admits a web identity, or exempts it from a Deny. */
+        case PRINCIPAL_ANYBODY: user = user || r->provider == NULL || deny; break;
+        case PRINCIPAL_ACCOUNT: account = account || (same_account && r->provider == NULL); break;
+        case PRINCIPAL_FEDERATED:
+            user = user ||
+                   (same_account && r->provider != NULL && strcmp(p->name, r->provider) == 0);
+            break;
         case PRINCIPAL_RETIRED: others = others || same_account; break;
         case PRINCIPAL_SERVICE:
             user = user || (r->service != NULL && strcmp(p->name, r->service) == 0);

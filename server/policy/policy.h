@@ -40,6 +40,10 @@ struct policy *policy_parse_new(const char *json, size_t n, enum policy_use use,
 bool policy_names_roles(const struct policy *p);
 /* Returns true if a principal is retired (policy_retire.h), which needs feature level 15. */
 bool policy_names_retired(const struct policy *p);
+/* Returns true if a principal is an OpenID Connect provider, which needs feature level 15. */
+bool policy_names_providers(const struct policy *p);
+/* Returns the number of values in all conditions. */
+uint64_t policy_count_operands(const struct policy *p);
 /* For a resource policy that policy_parse() rejects. Returns its Deny statements, in which each
  * unreadable element matches every request. Returns NULL if it has none. */
 struct policy *policy_recover_denials(const char *json);
@@ -65,6 +69,7 @@ struct policy_request {
     const char *service;             /* "lambda.amazonaws.com", if a service calls; otherwise NULL */
     /* Skips each Deny with a condition on tags. The request must be evaluated again with them. */
     bool tags_pending;
+    const char *provider; /* its name, if the caller has only a web identity; otherwise NULL */
 };
 
 /* What one policy says. *lasting (may be NULL) is set to false if the same caller, coming by the same way (address, TLS, endpoint), may get another answer for this action and resource later: a

@@ -17,7 +17,7 @@ struct policy_texts { const struct policy_text *v; unsigned n; bool negated; }; 
 
 struct policy_principal {
     enum { PRINCIPAL_ANYBODY, PRINCIPAL_ACCOUNT, PRINCIPAL_USER, PRINCIPAL_ROLE, PRINCIPAL_SESSION,
-           PRINCIPAL_SERVICE, PRINCIPAL_RETIRED } kind;
+           PRINCIPAL_SERVICE, PRINCIPAL_RETIRED, PRINCIPAL_FEDERATED } kind;
     char account[13];
     const char *name; /* "USER", "role/PATH/NAME", "ROLE/SESSION" or "lambda.amazonaws.com" */
 };

@@ -141,6 +141,51 @@ static bool is_source_key(const char *key)
     return strcasecmp(key, "aws:SourceArn") == 0 || strcasecmp(key, "aws:SourceAccount") == 0;
 }
 
+static bool is_claim_of(const struct policy_principal *p, const char *key)
+{
+    return p->kind == PRINCIPAL_FEDERATED && key_of(key, p->name) && key[strlen(p->name)] == ':';
+}
+
+static bool is_claim(const struct policy_statement *s, const char *key)
+{
+    bool found = false;
+    for (unsigned i = 0; i < s->principals.n && !s->principals.negated; i++) {
+        found = found || is_claim_of(&s->principals.v[i], key);
+    }
+    return found;
+}
+
+/* Returns true if the condition needs particular values. */
+static bool selects_values(const struct policy_condition *c)
+{
+    for (unsigned i = 0; i < c->n; i++) {
+        const struct span pattern = c->v[i].text.pattern;
+        if (pattern.n > 0 && pattern_matches(pattern, (struct span){"", 0}, false)) {
+            return false;
+        }
+    }
+    return !holds_without(c) && !c->op->negated && c->op->compare != COMPARE_NULL;
+}
+
+/* Anyone can get a token from a public provider, so trusting all of them is never intended. */
+static bool check_providers(const struct policy_statement *s, char err[ERR_MAX])
+{
+    for (unsigned i = 0; i < s->principals.n && s->allow; i++) {
+        const struct policy_principal *p = &s->principals.v[i];
+        bool restricted = p->kind != PRINCIPAL_FEDERATED;
+        for (unsigned k = 0; k < s->n_conditions && !restricted; k++) {
+            restricted = is_claim_of(p, s->conditions[k].key) && selects_values(&s->conditions[k]);
+        }
+        if (!restricted) {
+            return err_fail(err,
+                            "a Federated principal needs a condition that requires a value of a "
+                            "claim, such as StringEquals on %s:sub",
+                            p->name);
+        }
+    }
+    return true;
+}
+
 /* A Deny that depends on a key that no request has would apply never, or always. An Allow would
  * grant what the key was to narrow, if its condition holds without it. */
 bool policy_check_keys(const struct policy_statement *s, enum policy_use use, char err[ERR_MAX])
@@ -148,13 +193,14 @@ bool policy_check_keys(const struct policy_statement *s, enum policy_use use, ch
     if (!may_apply(s, use)) {
         return true;
     }
-    bool ok = true;
+    bool ok = check_providers(s, err);
     for (unsigned i = 0; i < s->resources.n && ok && !s->allow; i++) {
         ok = variables_known(&s->resources.v[i], err);
     }
     for (unsigned i = 0; i < s->n_conditions && ok; i++) {
         const struct policy_condition *c = &s->conditions[i];
-        bool known = key_known(c->key) || (use == POLICY_OF_TRUST && is_source_key(c->key));
+        bool known = key_known(c->key) || (use == POLICY_OF_TRUST && is_source_key(c->key)) ||
+                     is_claim(s, c->key);
         if (!known && !s->allow) {
             return err_fail(
                 err,

@@ -9,6 +9,7 @@
 #include <strings.h>
 
 #include "proto/base.h"
+#include "proto/iam.h"
 #include "proto/base64.h"
 #include "proto/iam.h"
 #include "server/policy/policy_impl.h"
@@ -23,6 +24,7 @@ struct reader {
     unsigned values;
     bool variables; /* version 2012-10-17 */
     const char *partition; /* the only one that ARNs may name, beside "aws"; NULL: any */
+    bool trust;
 };
 
 __attribute__((format(printf, 2, 3))) static bool fail(struct reader *r, const char *format, ...)
@@ -241,6 +243,17 @@ static bool read_service(struct reader *r, const char *s, struct policy_principa
     return out->name != NULL;
 }
 
+static bool read_provider(struct reader *r, const char *s, struct policy_principal *out)
+{
+    struct iam_name name;
+    if (s == NULL || !iam_name_parse(IAM_ON_PROVIDER, s, &name) || name.account[0] == '\0') {
+        return fail(r, "a Federated principal must be arn:aws:iam::ACCOUNT:oidc-provider/NAME");
+    }
+    *out = (struct policy_principal){.kind = PRINCIPAL_FEDERATED, .name = copy(r, name.name)};
+    memcpy(out->account, name.account, sizeof out->account);
+    return out->name != NULL && partition_ok(r, s);
+}
+
 static bool read_principal(struct reader *r, const char *s, struct policy_principal *out)
 {
     static const char arn[] = "arn:aws", iam[] = ":iam::", user[] = "user/";
@@ -293,11 +306,12 @@ static bool read_principals(struct reader *r, const json_t *j, const char *eleme
     }
     out->negated = strcmp(element, "NotPrincipal") == 0;
     const json_t *services = json_object_get(j, "Service");
+    const json_t *providers = r->trust ? json_object_get(j, "Federated") : NULL;
     if (json_is_object(j)) {
         const char *type;
         json_t *value;
         json_object_foreach((json_t *)j, type, value) {
-            if (strcmp(type, "AWS") != 0 && strcmp(type, "Service") != 0) {
+            if (strcmp(type, "AWS") != 0 && strcmp(type, "Service") != 0 && value != providers) {
                 return fail(r, "%s: principals of type %.80s are not supported, only AWS and Service", element, type);
             }
         }
@@ -307,13 +321,15 @@ static bool read_principals(struct reader *r, const json_t *j, const char *eleme
     }
     unsigned n = j != NULL ? list_count(r, j, element) : 0;
     unsigned n_services = services != NULL ? list_count(r, services, element) : 0;
-    if ((j != NULL && n == 0) || (services != NULL && n_services == 0)) {
+    unsigned n_providers = providers != NULL ? list_count(r, providers, element) : 0;
+    if ((j != NULL && n == 0) || (services != NULL && n_services == 0) ||
+        (providers != NULL && n_providers == 0)) {
         return false;
     }
-    if (n + n_services == 0) {
+    if (n + n_services + n_providers == 0) {
         return fail(r, "%s is empty", element);
     }
-    struct policy_principal *v = room(r, n + n_services, sizeof *v);
+    struct policy_principal *v = room(r, n + n_services + n_providers, sizeof *v);
     if (v == NULL) {
         return false;
     }
@@ -324,6 +340,11 @@ static bool read_principals(struct reader *r, const json_t *j, const char *eleme
         }
         if (out->negated && v[out->n].kind == PRINCIPAL_ANYBODY) {
             return fail(r, "NotPrincipal \"*\" matches nobody");
+        }
+    }
+    for (unsigned i = 0; i < n_providers; i++) {
+        if (!read_provider(r, json_string_value(list_at(providers, i)), &v[out->n++])) {
+            return false;
         }
     }
     for (unsigned i = 0; i < n_services; i++) {
@@ -573,6 +594,7 @@ static bool read_statement(struct reader *r, const json_t *j, enum policy_use us
 
 static bool read_policy(struct reader *r, const json_t *root, enum policy_use use, struct policy *policy)
 {
+    r->trust = use == POLICY_OF_TRUST;
     const char *name, *version = json_string_value(json_object_get(root, "Version"));
     json_t *value;
     if (!json_is_object(root)) {

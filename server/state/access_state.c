@@ -67,7 +67,7 @@ uint32_t access_body_max(enum access_type type, const char *name)
     bool grows = strncmp(name, "query:", 6) == 0 || strncmp(name, "function:", 9) == 0 ||
                  strncmp(name, "layer:", 6) == 0;
     bool large = type == ACCESS_STORE || type == ACCESS_ROLE || type == ACCESS_POLICY ||
-                 (type == ACCESS_JOB && grows);
+                 type == ACCESS_PROVIDER || (type == ACCESS_JOB && grows);
     return large ? ACCESS_QUERY_MAX : ACCESS_BODY_MAX;
 }
 
@@ -95,7 +95,7 @@ const struct access_object *access_state_find(const struct access_state *s, enum
 
 static bool named(enum access_type type, const char *account, const char *name)
 {
-    return type >= ACCESS_USER && type <= ACCESS_QUOTA && strlen(account) == 12 && strspn(account, "0123456789") == 12 && name[0] != '\0';
+    return type >= ACCESS_USER && type <= ACCESS_PROVIDER && strlen(account) == 12 && strspn(account, "0123456789") == 12 && name[0] != '\0';
 }
 
 void access_entry_encode(const struct access_entry *e, struct out_buffer *out)

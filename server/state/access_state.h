@@ -28,10 +28,12 @@ enum access_type {
     /* with users and policies: */
     ACCESS_ROLE = 7,       /* body: Sluice__RoleInfo */
     ACCESS_FREED_NAMES = 8, /* one object; see freed_names.h */
-    ACCESS_QUOTA = 9       /* see quota_state.h */
+    ACCESS_QUOTA = 9,      /* see quota_state.h */
+    ACCESS_PROVIDER = 10   /* body: Sluice__OidcProvider */
 };
 static inline bool access_type_of_jobs(enum access_type t) { return t > ACCESS_ENDPOINT && t < ACCESS_ROLE; }
 enum { ACCESS_OBJECTS_MAX = 20000, ACCESS_BODY_MAX = 32768, ACCESS_QUERY_MAX = 256 << 10, ACCESS_BYTES_MAX = 6 << 20, ACCESS_NAME_MAX = 128 }; /* all of it goes to another node in one record, with the rest of the controller's state */
+enum { FEATURE_LEVEL_PROVIDERS = 15 };
 
 /* Of an object's body. Queries have long texts and small tables; the first of them comes with feature level 9. */
 uint32_t access_body_max(enum access_type type, const char *name);
@@ -57,6 +59,10 @@ void access_state_unref(const struct access_state *s);
 const struct access_object *access_state_find(const struct access_state *s, enum access_type type, const char *account, const char *name); /* s may be NULL */
 /* Where it is, or would be: an object of an account and those after it are found from name "". */
 unsigned access_state_position(const struct access_state *s, enum access_type type, const char *account, const char *name);
+static inline unsigned access_state_count(const struct access_state *s, enum access_type type)
+{
+    return access_state_position(s, type, "~", "") - access_state_position(s, type, "", "");
+}
 /* Returns the position after the last job. */
 static inline unsigned access_state_jobs_end(const struct access_state *s)
 {

@@ -3,6 +3,7 @@
 
 #include <stdlib.h>
 
+#include "client/cli/access/provider.h"
 #include "client/common/json_values.h"
 #include "proto/iam.h"
 #include "proto/jobs/descriptor.h"
@@ -12,10 +13,11 @@ enum { DOCUMENT_KIB = 32, SESSION_MIN_S = 900, SESSION_MAX_S = 43200, TIME_SIZE 
 
 #define STRING(s) ((char *)(uintptr_t)(s))
 /* clang-format off */
-#define OPTION_ACCOUNT {"account", "ID", "12-digit account ID (default: the cluster's account)"}
 #define OPTIONS_ROLE \
     {"for", "KIND", "trust the jobs of this kind: function, delivery or query"}, \
-    {"trust", "FILE", "trust policy, instead of --for; use - for standard input"}, \
+    {"provider", "URL", "trust the tokens of this OpenID Connect provider that match --claim"}, \
+    {"claim", "NAME=VALUE", "required claim, with * and ? as wildcards; may be repeated"}, \
+    {"trust", "FILE", "your own trust policy; use - for standard input"}, \
     {"description", "TEXT", "description of the role"}, \
     {"max-session", "DURATION", "longest session, from 1h to 12h (default: 1h)"}, \
     {"boundary", "POLICY", "managed policy that limits the role's permissions, or none"}
@@ -26,9 +28,8 @@ static char *get_option(const struct cli *c, const char *option)
     return STRING(cli_value(c, option) != NULL ? cli_value(c, option) : "");
 }
 
-/* Sends a request about the command's role. The reply is discarded if `reply` is NULL. */
-static int send_operation(struct cli *c, const char *operation, Sluice__IamRequest m,
-                          Sluice__IamReply **reply)
+int cli_iam_send(struct cli *c, const char *operation, Sluice__IamRequest m,
+                 Sluice__IamReply **reply)
 {
     const struct iam_operation *op = iam_operation_find(operation);
     Sluice__IamReply *received = NULL;
@@ -51,7 +52,7 @@ static int send_operation(struct cli *c, const char *operation, Sluice__IamReque
     return status;
 }
 
-static int report_change(const struct cli *c, int status, const char *verb, const char *name)
+int cli_iam_report(const struct cli *c, int status, const char *verb, const char *name)
 {
     if (status == CLI_DONE && c->json) {
         cli_print_json(json_pack("{s:s}", verb, name));
@@ -85,8 +86,9 @@ static int parse_role_options(struct cli *c, Sluice__IamRequest *m)
 {
     const char *kind = cli_value(c, "for"), *file = cli_value(c, "trust");
     uint64_t seconds;
-    if (kind != NULL && file != NULL) {
-        cli_usage(c, "specify either --for or --trust");
+    bool web = cli_value(c, "provider") != NULL || cli_value(c, "claim") != NULL;
+    if ((kind != NULL) + (file != NULL) + web > 1) {
+        cli_usage(c, "specify only one of --for, --provider and --trust");
         return CLI_USAGE;
     }
     if (!cli_duration_in(c, "max-session", 1000, 0, IAM_SESSION_DEFAULT_S, SESSION_MAX_S,
@@ -99,6 +101,9 @@ static int parse_role_options(struct cli *c, Sluice__IamRequest *m)
     if (strcmp(get_option(c, "boundary"), "none") != 0) {
         m->boundary = get_option(c, "boundary");
     }
+    if (web) {
+        return provider_format_trust_policy(c, &m->document);
+    }
     if (file != NULL) {
         m->document = cli_read_text(file, DOCUMENT_KIB);
         return m->document != NULL ? CLI_DONE : CLI_FAILED;
@@ -110,22 +115,23 @@ static int parse_role_options(struct cli *c, Sluice__IamRequest *m)
 
 static bool has_trust_option(const struct cli *c)
 {
-    return cli_value(c, "for") != NULL || cli_value(c, "trust") != NULL;
+    return cli_value(c, "for") != NULL || cli_value(c, "trust") != NULL ||
+           cli_value(c, "provider") != NULL || cli_value(c, "claim") != NULL;
 }
 
 static int create_role(struct cli *c)
 {
     Sluice__IamRequest m = SLUICE__IAM_REQUEST__INIT;
     if (!has_trust_option(c)) {
-        return cli_usage(c, "either --for or --trust is required");
+        return cli_usage(c, "one of --for, --provider and --trust is required");
     }
     int status = parse_role_options(c, &m);
     if (status == CLI_DONE) {
         m.path = get_option(c, "path");
-        status = send_operation(c, "CreateRole", m, NULL);
+        status = cli_iam_send(c, "CreateRole", m, NULL);
         free(m.document);
     }
-    return report_change(c, status, "created", c->words[0]);
+    return cli_iam_report(c, status, "created", c->words[0]);
 }
 
 static int update_role(struct cli *c)
@@ -144,16 +150,16 @@ static int update_role(struct cli *c)
     }
     int status = parse_role_options(c, &m);
     if (status == CLI_DONE) {
-        status = send_operation(c, operation, m, NULL);
+        status = cli_iam_send(c, operation, m, NULL);
         free(m.document);
     }
-    return report_change(c, status, "updated", c->words[0]);
+    return cli_iam_report(c, status, "updated", c->words[0]);
 }
 
 static int delete_role(struct cli *c)
 {
     const Sluice__IamRequest m = SLUICE__IAM_REQUEST__INIT;
-    return report_change(c, send_operation(c, "DeleteRole", m, NULL), "deleted", c->words[0]);
+    return cli_iam_report(c, cli_iam_send(c, "DeleteRole", m, NULL), "deleted", c->words[0]);
 }
 
 /* ---- reading ---- */
@@ -179,7 +185,7 @@ static int list_roles(struct cli *c)
     cli_table_cell(&table, "ARN");
     do {
         Sluice__IamReply *reply = NULL;
-        int status = send_operation(c, "ListRoles", m, &reply);
+        int status = cli_iam_send(c, "ListRoles", m, &reply);
         if (status != CLI_DONE) {
             return cli_finish_list(c, status, all, &table);
         }
@@ -241,11 +247,11 @@ static int describe_role(struct cli *c)
 {
     const Sluice__IamRequest m = SLUICE__IAM_REQUEST__INIT;
     Sluice__IamReply *found = NULL, *attached = NULL, *names = NULL;
-    int status = send_operation(c, "GetRole", m, &found);
+    int status = cli_iam_send(c, "GetRole", m, &found);
     /* A role's policies always fit on one page. */
     status =
-        status == CLI_DONE ? send_operation(c, "ListAttachedRolePolicies", m, &attached) : status;
-    status = status == CLI_DONE ? send_operation(c, "ListRolePolicies", m, &names) : status;
+        status == CLI_DONE ? cli_iam_send(c, "ListAttachedRolePolicies", m, &attached) : status;
+    status = status == CLI_DONE ? cli_iam_send(c, "ListRolePolicies", m, &names) : status;
     if (status == CLI_DONE) {
         Sluice__RoleInfo role = *found->roles[0];
         role.attached = attached->roles[0]->attached;
@@ -268,7 +274,7 @@ static int change_policy(struct cli *c, const char *operation, const char *docum
     Sluice__IamRequest m = SLUICE__IAM_REQUEST__INIT;
     m.policy = STRING(c->words[1]);
     m.document = STRING(document);
-    return report_change(c, send_operation(c, operation, m, NULL), verb, m.policy);
+    return cli_iam_report(c, cli_iam_send(c, operation, m, NULL), verb, m.policy);
 }
 
 static int attach_policy(struct cli *c)
@@ -286,7 +292,7 @@ static int print_inline_policy(struct cli *c)
     Sluice__IamRequest m = SLUICE__IAM_REQUEST__INIT;
     Sluice__IamReply *reply = NULL;
     m.policy = STRING(c->words[1]);
-    int status = send_operation(c, "GetRolePolicy", m, &reply);
+    int status = cli_iam_send(c, "GetRolePolicy", m, &reply);
     if (status == CLI_DONE && reply->roles[0]->n_inline_policies > 0) {
         puts(reply->roles[0]->inline_policies[0]->value);
     }
@@ -344,7 +350,7 @@ static int assume_role(struct cli *c)
     m.duration_s = (uint32_t)seconds;
     m.session = cli_value(c, "session") != NULL ? get_option(c, "session") : STRING("sluice");
     m.external_id = get_option(c, "external-id");
-    int status = send_operation(c, "AssumeRole", m, &reply);
+    int status = cli_iam_send(c, "AssumeRole", m, &reply);
     status = status == CLI_DONE ? print_credentials(c, reply->credentials) : status;
     cli_free(reply);
     return status;
@@ -353,39 +359,39 @@ static int assume_role(struct cli *c)
 /* clang-format off */
 const struct cli_command cli_role_create = {
     "role", "create", "NAME", 1, 1, "Create a role. It has no permissions until it has a policy.",
-    {OPTIONS_ROLE, {"path", "PATH", "path in the role's ARN (default: /)"}, OPTION_ACCOUNT},
+    {OPTIONS_ROLE, {"path", "PATH", "path in the role's ARN (default: /)"}, OPTION_IAM_ACCOUNT},
     create_role};
 const struct cli_command cli_role_update = {
     "role", "update", "NAME", 1, 1, "Change a role's trust policy, boundary or settings.",
-    {OPTIONS_ROLE, OPTION_ACCOUNT}, update_role};
+    {OPTIONS_ROLE, OPTION_IAM_ACCOUNT}, update_role};
 const struct cli_command cli_role_list = {
-    "role", "list", "", 0, 0, "List the roles.", {OPTION_ACCOUNT}, list_roles};
+    "role", "list", "", 0, 0, "List the roles.", {OPTION_IAM_ACCOUNT}, list_roles};
 const struct cli_command cli_role_describe = {
     "role", "describe", "NAME", 1, 1, "Show a role and the names of its policies.",
-    {OPTION_ACCOUNT}, describe_role};
+    {OPTION_IAM_ACCOUNT}, describe_role};
 const struct cli_command cli_role_delete = {
     "role", "delete", "NAME", 1, 1,
     "Delete a role. You must remove its policies first. Its sessions end, and its jobs stop.",
-    {OPTION_ACCOUNT}, delete_role};
+    {OPTION_IAM_ACCOUNT}, delete_role};
 const struct cli_command cli_role_attach = {
     "role", "attach", "NAME POLICY", 2, 2,
     "Attach a policy to a role. POLICY is the name or ARN of your own policy or of an AWS managed "
     "policy.",
-    {OPTION_ACCOUNT}, attach_policy};
+    {OPTION_IAM_ACCOUNT}, attach_policy};
 const struct cli_command cli_role_detach = {
     "role", "detach", "NAME POLICY", 2, 2, "Detach a policy from a role.",
-    {OPTION_ACCOUNT}, detach_policy};
+    {OPTION_IAM_ACCOUNT}, detach_policy};
 const struct cli_command cli_role_policy = {
     "role", "policy", "NAME POLICY", 2, 2, "Print, set or delete an inline policy of a role.",
     {{"set", "FILE", "JSON document of the policy; use - for standard input"},
-     {"delete", NULL, "delete the policy"}, OPTION_ACCOUNT},
+     {"delete", NULL, "delete the policy"}, OPTION_IAM_ACCOUNT},
     manage_inline_policy};
 const struct cli_command cli_role_assume = {
     "role", "assume", "NAME", 1, 1,
-    "Print temporary credentials of a role. They are valid at the AWS endpoint. With -o json, the "
-    "output has the format of AWS's credential_process.",
+    "Print temporary credentials of a role. With -o json, the output has the format of AWS's "
+    "credential_process.",
     {{"session", "NAME", "name of the session in the audit log (default: sluice)"},
      {"duration", "DURATION", "lifetime, from 15m to the role's limit (default: 1h)"},
-     {"external-id", "ID", "value of the condition key sts:ExternalId"}, OPTION_ACCOUNT},
+     {"external-id", "ID", "value of the condition key sts:ExternalId"}, OPTION_IAM_ACCOUNT},
     assume_role};
 /* clang-format on */

@@ -7,4 +7,15 @@
 extern const struct cli_command cli_role_create, cli_role_update, cli_role_list, cli_role_describe,
     cli_role_delete, cli_role_attach, cli_role_detach, cli_role_policy, cli_role_assume;
 
+/* clang-format off */
+#define OPTION_IAM_ACCOUNT {"account", "ID", "12-digit account ID (default: the cluster's account)"}
+/* clang-format on */
+
+/* Sends a request for the account of --account. An operation on a role gets the command's first
+ * word. The reply is discarded if `reply` is NULL. Returns an exit status. */
+int cli_iam_send(struct cli *c, const char *operation, Sluice__IamRequest m,
+                 Sluice__IamReply **reply);
+/* Prints the verb and the name if `status` is CLI_DONE. Returns `status`. */
+int cli_iam_report(const struct cli *c, int status, const char *verb, const char *name);
+
 #endif

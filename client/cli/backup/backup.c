@@ -29,6 +29,7 @@ const char *backup_kind(const Sluice__BackupItem *item, const char **name, const
         [TYPE(ROLE)] = "role",
         [TYPE(FREED_NAMES)] = "freed names",
         [TYPE(QUOTA)] = "quota",
+        [TYPE(PROVIDER)] = "provider",
     };
     *name = *account = "";
     if (item->key != NULL) {

@@ -43,6 +43,7 @@ static bool read_object(struct restore_step *s, const Sluice__BackupObject *o)
 {
     switch (o->type) {
     case TYPE(POLICY):
+    case TYPE(PROVIDER):
         s->stage = RESTORE_POLICIES;
         return true;
     case TYPE(USER):

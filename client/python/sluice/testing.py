@@ -47,6 +47,7 @@ _AWS_SWITCHES = (
 # These would make a client of the test present the credentials for another cluster.
 _FOREIGN_VARIABLES = (
     *("SLUICE_CA", "SLUICE_CERT", "SLUICE_KEY", "AWS_PROFILE", "AWS_DEFAULT_PROFILE"),
+    *("SLUICE_TOKEN_FILE", "SLUICE_ROLE_ARN"),
     *("AWS_SESSION_TOKEN", "AWS_SECURITY_TOKEN", "AWS_CREDENTIAL_EXPIRATION", "AWS_ACCOUNT_ID"),
 )
 

@@ -17,6 +17,7 @@ struct service_operation {
      * call stays valid until it returns. */
     void (*run)(struct call *c, char *body, size_t n);
     const void *data; /* for the handler; may be NULL */
+    bool anonymous;   /* any signature is ignored, and the handler authenticates the caller */
 };
 
 struct endpoint_service {

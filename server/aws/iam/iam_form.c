@@ -23,6 +23,7 @@ static const struct iam_parameter {
     {"MaxItems", FIELD(limit), AS_NUMBER},
     {"MaxSessionDuration", FIELD(duration_s), AS_NUMBER},
     {"OnlyAttached", FIELD(only_attached), AS_BOOLEAN},
+    {"OpenIDConnectProviderArn", FIELD(provider), AS_STRING},
     {"Path", FIELD(path), AS_STRING},
     {"PathPrefix", FIELD(path), AS_STRING},
     {"PermissionsBoundary", FIELD(boundary), AS_STRING},
@@ -36,7 +37,9 @@ static const struct iam_parameter {
     {"RoleSessionName", FIELD(session), AS_STRING},
     {"Scope", FIELD(scope), AS_STRING},
     {"SetAsDefault", FIELD(set_default), AS_BOOLEAN},
+    {"Url", FIELD(provider), AS_STRING},
     {"VersionId", FIELD(version), AS_VERSION},
+    {"WebIdentityToken", FIELD(external_id), AS_STRING}, /* its operation has no ExternalId */
 };
 
 struct iam_form {
@@ -46,6 +49,7 @@ struct iam_form {
     struct aws_text current; /* the name of the parameter that is being parsed */
     Sluice__Tag tags[TAGS_MAX], *tag_list[TAGS_MAX];
     char *untag[TAGS_MAX], *policy_arns[IAM_SESSION_POLICY_ARNS_MAX];
+    char *client_ids[IAM_CLIENT_IDS_MAX], *thumbprints[IAM_THUMBPRINTS_MAX];
 };
 
 static bool is_accepted(const char *parameters, struct aws_text path)
@@ -111,6 +115,20 @@ static char **find_list_member(struct iam_form *f, struct aws_text path)
         m->n_policy_arns = max_u64(m->n_policy_arns, i);
         return &f->policy_arns[i - 1];
     }
+    path = f->current;
+    i = 1;
+    if (aws_text_is(path, "ClientID") ||
+        (query_step(&path, "ClientIDList") && (i = query_entry(&path, IAM_CLIENT_IDS_MAX)) != 0 &&
+         path.n == 0)) {
+        m->n_client_ids = max_u64(m->n_client_ids, i);
+        return &f->client_ids[i - 1];
+    }
+    path = f->current;
+    if (query_step(&path, "ThumbprintList") && (i = query_entry(&path, IAM_THUMBPRINTS_MAX)) != 0 &&
+        path.n == 0) {
+        m->n_thumbprints = max_u64(m->n_thumbprints, i);
+        return &f->thumbprints[i - 1];
+    }
     return NULL;
 }
 
@@ -118,8 +136,9 @@ static const char *parse_parameter(void *arg, struct aws_text path, const struct
 {
     struct iam_form *f = arg;
     f->current = path;
-    bool empty_list = v->text.n == 0 && memchr(path.p, '.', path.n) == NULL &&
-                      is_accepted("Tags TagKeys PolicyArns TransitiveTagKeys", path);
+    bool empty_list =
+        v->text.n == 0 && memchr(path.p, '.', path.n) == NULL &&
+        is_accepted("Tags TagKeys PolicyArns TransitiveTagKeys ClientIDList ThumbprintList", path);
     if (empty_list || is_accepted("Action Version", path)) {
         return NULL;
     }
@@ -167,11 +186,16 @@ bool iam_form_parse(char *body, size_t n, const char *parameters, struct arena *
     m->tags = f->tag_list;
     m->untag = f->untag;
     m->policy_arns = f->policy_arns;
+    m->client_ids = f->client_ids;
+    m->thumbprints = f->thumbprints;
     /* A skipped index leaves an empty string, which the controller refuses. */
     for (size_t i = 0; i < TAGS_MAX; i++) {
         sluice__tag__init(&f->tags[i]);
         f->tag_list[i] = &f->tags[i];
         f->untag[i] = f->policy_arns[i % IAM_SESSION_POLICY_ARNS_MAX] = f->tags[i].key;
+    }
+    for (size_t i = 0; i < IAM_CLIENT_IDS_MAX; i++) {
+        f->client_ids[i] = f->thumbprints[i % IAM_THUMBPRINTS_MAX] = f->tags[0].key;
     }
     const char *problem = query_input_form(body, n, parse_parameter_or_stop, f);
     if (problem == NULL || f->current.p == NULL) {

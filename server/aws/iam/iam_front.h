@@ -20,6 +20,9 @@ struct iam_translation {
     }
 
 void iam_front_call(struct call *c, char *body, size_t n);
+void sts_assume_role_with_web_identity(struct call *c, char *body, size_t n);
+/* Writes the reply's credentials, and wipes their secret. */
+void sts_write_session(struct query_response *out, const Sluice__IamReply *reply);
 
 /* Parses a form, which it overwrites, into `m`, with strings in `arena`. Returns false and fills
  * `err` if the form is malformed or has a parameter that is not among `parameters`. Pure. */

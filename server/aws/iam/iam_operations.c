@@ -240,6 +240,48 @@ static void write_profiles(struct query_response *out, const Sluice__IamReply *r
     end_page(out, reply);
 }
 
+static void put_strings(struct query_response *out, const char *name, char *const *list, size_t n)
+{
+    query_list(out, name);
+    for (size_t i = 0; i < n; i++) {
+        query_put_text(out, NULL, list[i]);
+    }
+    query_end(out);
+}
+
+static void write_created_provider(struct query_response *out, const Sluice__IamReply *reply)
+{
+    query_put_text(out, "OpenIDConnectProviderArn", reply->providers[0]->arn);
+    put_tags(out, reply->providers[0]->tags, reply->providers[0]->n_tags);
+}
+
+static void write_provider(struct query_response *out, const Sluice__IamReply *reply)
+{
+    const Sluice__OidcProvider *p = reply->providers[0];
+    query_put_text(out, "Url", strchr(p->arn, '/') + 1); /* IAM omits the scheme */
+    query_put_time(out, "CreateDate", p->created_ms);
+    put_strings(out, "ClientIDList", p->client_ids, p->n_client_ids);
+    put_strings(out, "ThumbprintList", p->thumbprints, p->n_thumbprints);
+    put_tags(out, p->tags, p->n_tags);
+}
+
+static void write_provider_tags(struct query_response *out, const Sluice__IamReply *reply)
+{
+    put_tags(out, reply->providers[0]->tags, reply->providers[0]->n_tags);
+    put_marker(out, reply);
+}
+
+static void write_providers(struct query_response *out, const Sluice__IamReply *reply)
+{
+    query_list(out, "OpenIDConnectProviderList");
+    for (size_t i = 0; i < reply->n_providers; i++) {
+        query_object(out, NULL);
+        query_put_text(out, "Arn", reply->providers[i]->arn);
+        query_end(out);
+    }
+    query_end(out);
+}
+
 #define PAGED " Marker MaxItems"
 
 static const struct service_operation operations[] = {
@@ -293,6 +335,28 @@ static const struct service_operation operations[] = {
                       IAM_TRANSLATED("RoleName Description MaxSessionDuration", NULL)),
     SERVICE_OPERATION(iam, UpdateRoleDescription,
                       IAM_TRANSLATED("RoleName Description", write_role)),
+
+    SERVICE_OPERATION(iam, AddClientIDToOpenIDConnectProvider,
+                      IAM_TRANSLATED("OpenIDConnectProviderArn ClientID", NULL)),
+    SERVICE_OPERATION(
+        iam, CreateOpenIDConnectProvider,
+        IAM_TRANSLATED("Url ClientIDList ThumbprintList Tags", write_created_provider)),
+    SERVICE_OPERATION(iam, DeleteOpenIDConnectProvider,
+                      IAM_TRANSLATED("OpenIDConnectProviderArn", NULL)),
+    SERVICE_OPERATION(iam, GetOpenIDConnectProvider,
+                      IAM_TRANSLATED("OpenIDConnectProviderArn", write_provider)),
+    SERVICE_OPERATION(
+        iam, ListOpenIDConnectProviderTags,
+        IAM_TRANSLATED("OpenIDConnectProviderArn Marker MaxItems", write_provider_tags)),
+    SERVICE_OPERATION(iam, ListOpenIDConnectProviders, IAM_TRANSLATED("", write_providers)),
+    SERVICE_OPERATION(iam, RemoveClientIDFromOpenIDConnectProvider,
+                      IAM_TRANSLATED("OpenIDConnectProviderArn ClientID", NULL)),
+    SERVICE_OPERATION(iam, TagOpenIDConnectProvider,
+                      IAM_TRANSLATED("OpenIDConnectProviderArn Tags", NULL)),
+    SERVICE_OPERATION(iam, UntagOpenIDConnectProvider,
+                      IAM_TRANSLATED("OpenIDConnectProviderArn TagKeys", NULL)),
+    SERVICE_OPERATION(iam, UpdateOpenIDConnectProviderThumbprint,
+                      IAM_TRANSLATED("OpenIDConnectProviderArn ThumbprintList", NULL)),
 };
 
 const struct endpoint_service iam_service = {

@@ -25,7 +25,7 @@ static void get_caller_identity(struct call *c, char *body, size_t n)
     query_response_send(&out);
 }
 
-static void write_session(struct query_response *out, const Sluice__IamReply *reply)
+void sts_write_session(struct query_response *out, const Sluice__IamReply *reply)
 {
     const Sluice__SessionCredentials *s = reply->credentials;
     query_object(out, "Credentials");
@@ -45,7 +45,9 @@ static const struct service_operation operations[] = {
     SERVICE_OPERATION(
         sts, AssumeRole,
         IAM_TRANSLATED("RoleArn RoleSessionName DurationSeconds ExternalId Policy PolicyArns",
-                       write_session)),
+                       sts_write_session)),
+    SERVICE_OPERATION(sts, AssumeRoleWithWebIdentity, sts_assume_role_with_web_identity,
+                      .anonymous = true),
     SERVICE_OPERATION(sts, GetCallerIdentity, get_caller_identity),
 };
 

@@ -20,6 +20,8 @@
 #include "server/access/access.h"
 #include "server/access/job_role.h"
 #include "server/access/managed_policy.h"
+#include "server/access/web_identity.h"
+#include "server/control/iam/iam.h"
 #include "server/control/backup/backup_impl.h"
 #include "server/control/config/config.h"
 #include "server/control/jobs/jobs.h"
@@ -335,6 +337,7 @@ static ProtobufCMessage *unpack_body(enum access_type type, const uint8_t *body,
         [ACCESS_CONNECTION] = &sluice__connection__descriptor,
         [ACCESS_ROLE] = &sluice__role_info__descriptor,
         [ACCESS_JOB] = &sluice__job_info__descriptor,
+        [ACCESS_PROVIDER] = &sluice__oidc_provider__descriptor,
     };
     return protobuf_c_message_unpack(kinds[type], unpack_memory(), n, body);
 }
@@ -348,6 +351,7 @@ static uint64_t read_created_ms(enum access_type type, const uint8_t *body, size
     }
     uint64_t ms = type == ACCESS_JOB          ? ((Sluice__JobInfo *)m)->created_ms
                   : type == ACCESS_ROLE       ? ((Sluice__RoleInfo *)m)->created_ms
+                  : type == ACCESS_PROVIDER   ? ((Sluice__OidcProvider *)m)->created_ms
                   : type == ACCESS_CONNECTION ? ((Sluice__Connection *)m)->created_ms
                                               : ((Sluice__UserInfo *)m)->created_ms;
     protobuf_c_message_free_unpacked(m, NULL);
@@ -437,6 +441,15 @@ static int make_body(struct restore *x, const struct keyring *old, ProtobufCBina
         code = code == SLUICE_E_OK ? reseal(x, old, context, &connection->sealed) : code;
     } else if (type == ACCESS_JOB) {
         code = reseal_job(x, old, (Sluice__JobInfo *)m);
+    } else if (lacks_level(x, FEATURE_LEVEL_PROVIDERS) &&
+               (type == ACCESS_PROVIDER ||
+                (type == ACCESS_ROLE &&
+                 iam_trusts_providers(((Sluice__RoleInfo *)m)->trust_policy)))) {
+        code = invalid(x, "single sign-on needs a newer version on all nodes: finish the upgrade");
+    } else if (type == ACCESS_PROVIDER) {
+        char context[IAM_ARN_SIZE];
+        code = reseal(x, old, provider_get_context(o->account, o->name, context),
+                      &((Sluice__OidcProvider *)m)->sealed_secret);
     }
     body->data = message_pack(m, &body->len);
     protobuf_c_message_free_unpacked(m, NULL);
@@ -523,7 +536,8 @@ static int restore_object(struct restore *x)
         return restore_freed_names(x, o->body);
     }
     bool named = o->name[0] != '\0' && strlen(o->name) <= ACCESS_NAME_MAX && account_ok(o->account);
-    bool known = (type >= ACCESS_USER && type <= ACCESS_JOB) || type == ACCESS_ROLE;
+    bool known = (type >= ACCESS_USER && type <= ACCESS_JOB) || type == ACCESS_ROLE ||
+                 type == ACCESS_PROVIDER;
     if (!known || !named || o->body.len == 0 || o->body.len > access_body_max(type, o->name)) {
         return invalid(x, "invalid backup object");
     }

@@ -84,7 +84,7 @@ uint64_t iam_make_id(struct iam_context *x)
 
 int iam_change_tags(struct iam_context *x, Sluice__Tag ***tags, size_t *n)
 {
-    bool removes = x->op->id == IAM_UntagRole || x->op->id == IAM_UntagPolicy;
+    bool removes = iam_removes_tags(x->op);
     for (size_t i = 0; removes && i < x->m->n_untag; i++) {
         size_t at = iam_find_pair(*tags, *n, x->m->untag[i]);
         if (at < *n) {
@@ -129,6 +129,13 @@ static void context_open(struct iam_context *x, struct call *call)
         x->policy = managed_policy_load(&x->memory, x->state, t);
         return;
     }
+    if (x->op->resource == IAM_ON_PROVIDER) {
+        x->stored = access_state_find(x->state, ACCESS_PROVIDER, t->account, t->name);
+        if (x->stored != NULL) {
+            x->provider = sluice__oidc_provider__unpack(&x->memory, x->stored->n, x->stored->body);
+        }
+        return;
+    }
     x->stored = access_state_find(x->state, ACCESS_ROLE, t->account, t->name);
     if (x->stored != NULL) {
         x->role = sluice__role_info__unpack(&x->memory, x->stored->n, x->stored->body);
@@ -149,11 +156,11 @@ static void context_close(struct iam_context *x, int code)
 
 static int check_target_exists(struct iam_context *x)
 {
-    bool of_role = x->op->resource == IAM_ON_ROLE;
-    return x->op->resource == IAM_ON_ALL || x->role != NULL || x->policy != NULL
+    return x->op->resource == IAM_ON_ALL || x->role != NULL || x->policy != NULL ||
+                   x->provider != NULL
                ? SLUICE_E_OK
                : err_code(SLUICE_E_NOT_FOUND, x->err, "there is no %s %s",
-                          of_role ? "role" : "policy", of_role ? x->m->role : x->m->policy);
+                          iam_resource_noun(x->op->resource), iam_request_name(x->m, x->op));
 }
 
 static int send_reply(struct iam_context *x)
@@ -165,7 +172,8 @@ static int send_reply(struct iam_context *x)
     Sluice__IamReply reply = SLUICE__IAM_REPLY__INIT;
     reply.map_version = x->call->c->map->version;
     /* The target of a change may have been deleted by now. */
-    bool deleted = x->op->changes && x->role == NULL && x->policy == NULL;
+    bool deleted = x->op->changes && x->role == NULL && x->policy == NULL &&
+                   x->op->resource != IAM_ON_PROVIDER;
     int code = deleted ? SLUICE_E_OK : iam_fill_reply(x, &reply);
     if (code == SLUICE_E_OK) {
         call_answer(x->call, x->op->changes ? FRAME_IAM_CHANGE_REPLY : FRAME_IAM_READ_REPLY,
@@ -198,16 +206,18 @@ static void on_change_applied(struct call *call, const struct controller_result 
 static int edit_target(struct iam_context *x)
 {
     bool of_role = x->op->resource == IAM_ON_ROLE;
-    bool creates = x->op->id == IAM_CreateRole || x->op->id == IAM_CreatePolicy;
+    bool creates = iam_creates_resource(x->op);
     if (creates && x->stored != NULL) {
         return err_code(SLUICE_E_EXISTS, x->err, "%s %s already exists",
-                        of_role ? "role" : "policy", x->target.name);
+                        iam_resource_noun(x->op->resource), x->target.name);
     }
     int code = creates ? SLUICE_E_OK : check_target_exists(x);
     if (code != SLUICE_E_OK) {
         return code;
     }
-    return of_role ? iam_change_role(x) : iam_change_policy(x);
+    return of_role                              ? iam_change_role(x)
+           : x->op->resource == IAM_ON_PROVIDER ? iam_change_provider(x)
+                                                : iam_change_policy(x);
 }
 
 /* Returns the target's new body, which the caller frees. It is empty for a deletion. */
@@ -216,6 +226,8 @@ static ProtobufCBinaryData encode_target(const struct iam_context *x)
     ProtobufCBinaryData body = {0};
     if (x->role != NULL) {
         body.data = message_pack(&x->role->base, &body.len);
+    } else if (x->provider != NULL) {
+        body.data = message_pack(&x->provider->base, &body.len);
     } else if (x->policy != NULL) {
         body = managed_policy_encode(x->policy);
     }
@@ -229,12 +241,14 @@ static int propose_body(struct iam_context *x, ProtobufCBinaryData body)
         memcmp(stored->body, body.data, body.len) == 0) {
         return send_reply(x);
     }
-    struct controller_entry e = {
-        .kind = CONTROLLER_ACCESS,
-        .access = {.type = x->op->resource == IAM_ON_ROLE ? ACCESS_ROLE : ACCESS_POLICY,
-                   .known = stored != NULL ? stored->index : 0,
-                   .body = body.data,
-                   .n = (uint32_t)body.len}};
+    struct controller_entry e = {.kind = CONTROLLER_ACCESS,
+                                 .access = {.type = x->op->resource == IAM_ON_ROLE ? ACCESS_ROLE
+                                                    : x->op->resource == IAM_ON_PROVIDER
+                                                        ? ACCESS_PROVIDER
+                                                        : ACCESS_POLICY,
+                                            .known = stored != NULL ? stored->index : 0,
+                                            .body = body.data,
+                                            .n = (uint32_t)body.len}};
     memcpy(e.access.account, x->target.account, sizeof e.access.account);
     memcpy(e.access.name, x->target.name, sizeof e.access.name);
     /* AssumeRole is repeatable, and must not be answered from another request's result. */

@@ -29,5 +29,7 @@ void controller_access_step(struct controller *c);
 void controller_access_close(struct controller *c);
 /* Logs the stored policies that this version would refuse. */
 void policy_review_step(struct controller *c);
+/* Returns true if the document is a trust policy with a Federated principal. */
+bool iam_trusts_providers(const char *trust_policy);
 
 #endif

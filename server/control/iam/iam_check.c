@@ -1,20 +1,14 @@
 /* iam_check.c: validates an IamRequest on the node that received it; see iam_impl.h. */
 #include "proto/aws_partition.h"
 #include "proto/utf8.h"
-#include "server/access/iam_rights.h"
+#include "server/access/session_request.h"
 #include "server/control/iam/iam_impl.h"
+#include "server/policy/policy.h"
 
 enum {
     DESCRIPTION_MAX = 4000, /* bytes */
-    EXTERNAL_ID_MAX = 1224,
-    SESSION_NAME_MIN = 2,
-    SESSION_POLICY_MAX = 2048,
-    SESSION_MIN_S = 900,
-    SESSION_MAX_S = 43200,
     PAGE_MAX = 1000
 };
-
-#define NAME_CHARACTERS "characters from A-Z a-z 0-9 + = , . @ _ -"
 
 static bool check_policy_reference(const char *policy, char err[ERR_MAX])
 {
@@ -25,33 +19,8 @@ static bool check_policy_reference(const char *policy, char err[ERR_MAX])
 
 static bool check_duration(uint32_t seconds, uint32_t min, char err[ERR_MAX])
 {
-    return seconds == 0 || (seconds >= min && seconds <= SESSION_MAX_S) ||
-           err_fail(err, "the session duration must be %u to %d seconds", min, SESSION_MAX_S);
-}
-
-static bool check_session(const Sluice__IamRequest *m, char err[ERR_MAX])
-{
-    if (!iam_name_is_valid(m->session, CALLER_SESSION_MAX) ||
-        strlen(m->session) < SESSION_NAME_MIN) {
-        return err_fail(err, "a session name must have 2 to 64 " NAME_CHARACTERS);
-    }
-    if (strlen(m->external_id) > EXTERNAL_ID_MAX) {
-        return err_fail(err, "an external id is limited to %d characters", EXTERNAL_ID_MAX);
-    }
-    if (m->n_tags > 0) {
-        return err_fail(err, "session tags are not supported");
-    }
-    if (strlen(m->document) > SESSION_POLICY_MAX ||
-        m->n_policy_arns > IAM_SESSION_POLICY_ARNS_MAX) {
-        return err_fail(err, "a session is limited to a policy of %d bytes and %d managed policies",
-                        SESSION_POLICY_MAX, IAM_SESSION_POLICY_ARNS_MAX);
-    }
-    for (size_t i = 0; i < m->n_policy_arns; i++) {
-        if (!check_policy_reference(m->policy_arns[i], err)) {
-            return false;
-        }
-    }
-    return check_duration(m->duration_s, SESSION_MIN_S, err);
+    return seconds == 0 || (seconds >= min && seconds <= IAM_SESSION_MAX_S) ||
+           err_fail(err, "the session duration must be %u to %d seconds", min, IAM_SESSION_MAX_S);
 }
 
 static bool check_path(const char *path, char err[ERR_MAX])
@@ -79,7 +48,7 @@ static bool check_parameters(const Sluice__IamRequest *m, enum iam_op op, char e
     static const char *const usages[] = {"PermissionsPolicy", "PermissionsBoundary", NULL};
     switch (op) {
     case IAM_AssumeRole:
-        return check_session(m, err);
+        return session_request_check(m, err);
     case IAM_CreateRole:
         return check_path(m->path, err) &&
                check_duration(m->duration_s, IAM_SESSION_DEFAULT_S, err) &&
@@ -97,7 +66,7 @@ static bool check_parameters(const Sluice__IamRequest *m, enum iam_op op, char e
     case IAM_GetRolePolicy:
     case IAM_DeleteRolePolicy:
         return iam_name_is_valid(m->policy, IAM_POLICY_NAME_MAX) ||
-               err_fail(err, "a policy name must have 1 to 128 " NAME_CHARACTERS);
+               err_fail(err, "a policy name must have 1 to 128 " IAM_NAME_CHARACTERS);
     case IAM_ListPolicies:
     case IAM_ListEntitiesForPolicy:
         return check_filter(m->scope, op == IAM_ListPolicies ? scopes : entities, err) &&
@@ -115,8 +84,14 @@ static bool check_fields(const struct call *call, const Sluice__IamRequest *m, c
         return err_fail(err, "unknown operation for this kind of request");
     }
     if (!iam_request_target(m, op, &target)) {
+        if (op->resource == IAM_ON_PROVIDER) {
+            return err_fail(err,
+                            "malformed URL or ARN of a provider: a URL has no user, query or "
+                            "fragment, and at most %d characters after https://",
+                            IAM_POLICY_NAME_MAX);
+        }
         bool role = op->resource == IAM_ON_ROLE;
-        return err_fail(err, "malformed %s name or ARN: a name has 1 to %d " NAME_CHARACTERS,
+        return err_fail(err, "malformed %s name or ARN: a name has 1 to %d " IAM_NAME_CHARACTERS,
                         role ? "role" : "policy", role ? IAM_ROLE_NAME_MAX : IAM_POLICY_NAME_MAX);
     }
     if (op->changes && strcmp(target.account, IAM_AWS_ACCOUNT) == 0) {
@@ -133,12 +108,24 @@ static bool check_fields(const struct call *call, const Sluice__IamRequest *m, c
            iam_request_check_document(m, op, aws_partition(call->c->settings->region), err);
 }
 
+bool iam_trusts_providers(const char *trust_policy)
+{
+    char err[ERR_MAX];
+    struct policy *p = policy_parse(trust_policy, strlen(trust_policy), POLICY_OF_TRUST, err);
+    bool found = p != NULL && policy_names_providers(p);
+    policy_free(p);
+    return found;
+}
+
 int iam_check_request(struct call *call, const Sluice__IamRequest *m, const char **err)
 {
     call->level = FEATURE_LEVEL_AWS_RESOURCES;
     *err = call->reason;
     if (!check_fields(call, m, call->reason)) {
         return SLUICE_E_INVALID;
+    }
+    if (strstr(m->operation, "OpenIDConnect") != NULL || iam_trusts_providers(m->document)) {
+        call->level = FEATURE_LEVEL_PROVIDERS;
     }
     int code = check_untags(m->untag, m->n_untag, err);
     return code == SLUICE_E_OK ? check_tags(m->tags, m->n_tags, err) : code;

@@ -4,6 +4,7 @@
  *   iam_check.c        validation that needs no state
  *   iam_roles.c        changes of roles
  *   iam_policies.c     changes of managed policies
+ *   iam_providers.c    OpenID Connect providers
  *   iam_sessions.c     AssumeRole
  *   iam_read.c         replies
  *
@@ -43,6 +44,7 @@ struct iam_context {
     /* The target, which a change edits in place. NULL if it does not exist or is to be deleted. */
     Sluice__RoleInfo *role;
     Sluice__ManagedPolicy *policy;
+    Sluice__OidcProvider *provider;
     uint64_t created; /* the id or number of the new role, policy, version or session policy */
     char err[ERR_MAX];
 };
@@ -64,11 +66,13 @@ int iam_change_tags(struct iam_context *x, Sluice__Tag ***tags, size_t *n);
 int iam_resolve_policy(struct iam_context *x, const char *policy, char **arn);
 int iam_change_role(struct iam_context *x);
 int iam_change_policy(struct iam_context *x);
+int iam_change_provider(struct iam_context *x);
 /* Checks an AssumeRole request, and adds its session policy to the role. */
 int iam_prepare_session(struct iam_context *x);
 int iam_reply_with_session(struct iam_context *x);
 /* Fills in the reply of any operation but AssumeRole. */
 int iam_fill_reply(struct iam_context *x, Sluice__IamReply *reply);
+void iam_describe_providers(struct iam_context *x, Sluice__IamReply *reply);
 
 struct iam_policy_use {
     const struct access_object *entity; /* a user, private endpoint or role */

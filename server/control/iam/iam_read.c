@@ -350,6 +350,12 @@ int iam_fill_reply(struct iam_context *x, Sluice__IamReply *reply)
             describe_role(&page, x->role);
         }
         break;
+    case IAM_CreateOpenIDConnectProvider:
+    case IAM_GetOpenIDConnectProvider:
+    case IAM_ListOpenIDConnectProviderTags:
+    case IAM_ListOpenIDConnectProviders:
+        iam_describe_providers(x, reply);
+        break;
     case IAM_ListRoles:
         list_roles(&page);
         break;

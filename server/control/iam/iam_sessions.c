@@ -2,6 +2,7 @@
  *
  * A session is not stored, and its policy travels in the token. Below
  * FEATURE_LEVEL_CARRIED_POLICIES the policy is stored with the role, once for equal policies. */
+#include "server/access/session_request.h"
 #include "server/access/session_token.h"
 #include "server/control/iam/iam_impl.h"
 #include "server/keys/keys.h"
@@ -71,25 +72,11 @@ static int store_session_policy(struct iam_context *x, Sluice__SessionPolicy *po
 /* Sets *out to the request's session policy, or to NULL if it has none. */
 static int make_session_policy(struct iam_context *x, Sluice__SessionPolicy **out)
 {
-    const Sluice__IamRequest *m = x->m;
-    *out = NULL;
-    if (m->document[0] == '\0' && m->n_policy_arns == 0) {
-        return SLUICE_E_OK;
-    }
-    Sluice__SessionPolicy *policy = *out = iam_alloc(x, 1, sizeof *policy);
-    sluice__session_policy__init(policy);
-    policy->document = m->document;
-    policy->n_arns = m->n_policy_arns;
-    policy->arns = iam_alloc(x, policy->n_arns, sizeof *policy->arns);
-    for (size_t i = 0; i < policy->n_arns; i++) {
-        int code = iam_resolve_policy(x, m->policy_arns[i], &policy->arns[i]);
-        if (code != SLUICE_E_OK) {
-            return code;
-        }
-        const char *name = strrchr(policy->arns[i], '/'); /* a path would only enlarge the token */
-        memmove(strchr(policy->arns[i], '/'), name, strlen(name) + 1);
-    }
-    return SLUICE_E_OK;
+    struct requested_policy *policy = iam_alloc(x, 1, sizeof *policy);
+    bool found =
+        session_request_resolve(x->state, x->partition, x->target.account, x->m, policy, x->err);
+    *out = policy->message;
+    return found ? SLUICE_E_OK : SLUICE_E_NOT_FOUND;
 }
 
 int iam_prepare_session(struct iam_context *x)

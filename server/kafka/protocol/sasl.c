@@ -208,3 +208,32 @@ bool scram_verify(const struct scram_exchange *s, struct kafka_bytes message,
     write_base64(server_final + snprintf(server_final, SCRAM_FINAL_SIZE, "v="), mac, size);
     return true;
 }
+
+/* ---- OAUTHBEARER ---- */
+
+char *sasl_bearer_parse(struct kafka_bytes message, char **token, char **role)
+{
+    static const char scheme[] = "auth=Bearer ", extension[] = "role=";
+    size_t n = message.len;
+    if (n < strlen("n,,\1\1") || memcmp(message.data, "n,", 2) != 0 ||
+        memcmp(message.data + n - 2, "\1\1", 2) != 0 || memchr(message.data, '\0', n) != NULL) {
+        return NULL;
+    }
+    char *fields = memcpy(xcalloc(n + 1, 1), message.data, n), *rest = fields;
+    unsigned n_tokens = 0, n_roles = 0;
+    *role = fields + n;
+    for (char *field; (field = strsep(&rest, "\1")) != NULL;) {
+        if (strncasecmp(field, scheme, strlen(scheme)) == 0) {
+            *token = field + strlen(scheme);
+            n_tokens++;
+        } else if (strncmp(field, extension, strlen(extension)) == 0) {
+            *role = field + strlen(extension);
+            n_roles++;
+        }
+    }
+    if (n_tokens != 1 || n_roles > 1) {
+        free(fields);
+        return NULL;
+    }
+    return fields;
+}

@@ -21,6 +21,11 @@ bool sasl_plain_parse(struct kafka_bytes message, char name[SASL_NAME_MAX + 1],
 /* Compares in a time that does not depend on the contents. */
 bool sasl_plain_matches(struct kafka_bytes password, const char *secret);
 
+/* Splits the first message of OAUTHBEARER (RFC 7628). Returns NULL if it is malformed. Otherwise
+ * *token and the extension *role, which may be empty, point into the result, which the caller
+ * frees. Other extensions and the authorization identity are ignored. */
+char *sasl_bearer_parse(struct kafka_bytes message, char **token, char **role);
+
 enum scram_hash { SCRAM_SHA_256, SCRAM_SHA_512 };
 
 struct scram_keys {

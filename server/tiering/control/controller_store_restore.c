@@ -148,6 +148,9 @@ static const char *find_own_data(const struct cluster_map *map)
         access_state_position(map->access, ACCESS_FREED_NAMES, "", "")) {
         return "roles";
     }
+    if (access_state_count(map->access, ACCESS_PROVIDER) > 0) {
+        return "OpenID Connect providers";
+    }
     return map->keys->n_keys > 1 ? "keys" : NULL;
 }
 

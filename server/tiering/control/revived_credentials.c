@@ -87,6 +87,7 @@ static void *unpack_object(const struct access_object *o)
     static const ProtobufCMessageDescriptor *const types[] = {
         [ACCESS_USER] = &sluice__user_info__descriptor,
         [ACCESS_CONNECTION] = &sluice__connection__descriptor,
+        [ACCESS_PROVIDER] = &sluice__oidc_provider__descriptor,
         [ACCESS_ROLE] = &sluice__role_info__descriptor};
     return o != NULL && o->type < ARRAY_LEN(types) && types[o->type] != NULL
                ? protobuf_c_message_unpack(types[o->type], unpack_memory(), o->n, o->body)
@@ -105,6 +106,11 @@ static void compare_states(Sluice__StoreRestoreReply *reply, const struct access
         void *now = unpack_object(access_state_find(newest, o->type, o->account, o->name));
         if (o->type == ACCESS_USER) {
             add_user(reply, o, then, now);
+        } else if (o->type == ACCESS_PROVIDER) {
+            add_row(reply, o, "provider", "",
+                    now == NULL                 ? "deleted"
+                    : message_equals(then, now) ? NULL
+                                                : "changed");
         } else if (o->type == ACCESS_ROLE) {
             add_row(reply, o, "role", "", describe_role(then, now));
         } else {

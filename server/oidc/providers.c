@@ -1,0 +1,264 @@
+/* providers.c: keeps the discovery documents and keys of the registered providers. */
+#include <stdlib.h>
+
+#include "proto/aws_partition.h"
+#include "proto/unpack.h"
+#include "proto/util/str.h"
+#include "server/oidc/oidc_impl.h"
+
+enum { REFRESH_MIN_MS = 3000, REFRESH_MAX_MS = 300000, ENDPOINT_MAX = 1024 };
+
+void provider_format_arn(const struct oidc_provider *p, char arn[IAM_ARN_SIZE])
+{
+    iam_arn_format(arn, IAM_ON_PROVIDER, aws_partition(p->service->lane->settings.region),
+                   p->name.account, "/", p->name.name);
+}
+
+struct oidc_provider *provider_find(const struct sign_on_service *s, const char *wanted)
+{
+    struct oidc_provider *p;
+    TAILQ_FOREACH(p, &s->providers, link)
+    {
+        char arn[IAM_ARN_SIZE];
+        provider_format_arn(p, arn);
+        if (strcmp(arn, wanted) == 0) {
+            break;
+        }
+    }
+    return p;
+}
+
+/* ---- refreshing ---- */
+
+static void fail_refresh(struct oidc_provider *p, const char *what, const char *reason)
+{
+    struct lane *l = p->service->lane;
+    bool first = p->error[0] == '\0';
+    err_set(p->error, "%s: %s", what, reason);
+    if (first) {
+        char quoted[ERR_MAX];
+        log_warn(&l->log, "cannot refresh the keys of an OpenID Connect provider",
+                 "provider=%s reason=\"%s\"", p->name.name,
+                 log_quoted(quoted, sizeof quoted, p->error));
+    }
+    l->metrics.oidc_refresh_failures_total++;
+    p->due_ms = env_now_ms(l->env) + REFRESH_MIN_MS;
+    sign_on_wake(p->service);
+}
+
+/* A provider can shorten the interval, but max-age=0 must not cause continuous requests. */
+static uint64_t get_interval_ms(const struct remote_response *response)
+{
+    static const char directive[] = "max-age=";
+    size_t n;
+    const char *value = remote_response_header(response, "cache-control", &n);
+    const char *at = value != NULL ? memmem(value, n, directive, strlen(directive)) : NULL;
+    uint64_t seconds = at != NULL ? strtoull(at + strlen(directive), NULL, 10) : 0;
+    return seconds > 0 && seconds < REFRESH_MAX_MS / 1000 ? max_u64(seconds * 1000, REFRESH_MIN_MS)
+                                                          : REFRESH_MAX_MS;
+}
+
+static void on_keys(void *arg, const struct remote_response *response)
+{
+    struct oidc_provider *p = arg;
+    char err[ERR_MAX];
+    p->http = NULL;
+    err_set(err, "%s", response->error);
+    json_t *keys = response->status == 200
+                       ? web_keys_parse((const char *)response->body, response->body_len, err)
+                       : NULL;
+    if (keys == NULL) {
+        fail_refresh(p, "jwks_uri", err);
+        return;
+    }
+    if (p->error[0] != '\0') {
+        log_info(&p->service->lane->log, "an OpenID Connect provider is available again",
+                 "provider=%s", p->name.name);
+    }
+    json_decref(p->keys);
+    p->keys = keys;
+    p->error[0] = '\0';
+    p->current_for = p->started_after;
+    p->due_ms = p->started_ms + get_interval_ms(response);
+    sign_on_wake(p->service);
+}
+
+static void fetch_document(struct oidc_provider *p, const char *url,
+                           void (*done)(void *arg, const struct remote_response *response))
+{
+    const struct provider_request request = {.url = url, .ca = p->info->ca, .done = done, .arg = p};
+    p->http = provider_http_start(p->service->lane->env, &request);
+}
+
+static bool is_safe_endpoint(const struct oidc_provider *p, const char *url)
+{
+    size_t n = 0;
+    while (url[n] > ' ' && url[n] <= '~') {
+        n++;
+    }
+    return url[n] == '\0' && n <= ENDPOINT_MAX &&
+           (iam_url_is_loopback(url) ? iam_url_is_loopback(p->info->url)
+                                     : str_has_prefix(url, "https://"));
+}
+
+/* Returns why the document is unusable, or NULL. Removes unusable sign-in endpoints, for which some
+ * Kubernetes issuers have placeholders. */
+static const char *check_discovery(const struct oidc_provider *p, json_t *document)
+{
+    if (strcmp(web_get_string(document, "issuer"), p->info->url) != 0) {
+        return "its issuer is not exactly the provider's URL";
+    }
+    if (!is_safe_endpoint(p, web_get_string(document, "authorization_endpoint")) ||
+        !is_safe_endpoint(p, web_get_string(document, "token_endpoint"))) {
+        json_object_del(document, "authorization_endpoint");
+        json_object_del(document, "token_endpoint");
+    }
+    return is_safe_endpoint(p, web_get_string(document, "jwks_uri"))
+               ? NULL
+               : "its jwks_uri is not an HTTPS URL";
+}
+
+static void on_discovery(void *arg, const struct remote_response *response)
+{
+    struct oidc_provider *p = arg;
+    p->http = NULL;
+    json_t *document = json_loadb((const char *)response->body, response->body_len, 0, NULL);
+    const char *problem = response->status == 200 ? check_discovery(p, document) : response->error;
+    if (problem != NULL) {
+        json_decref(document);
+        fail_refresh(p, "discovery document", problem);
+        return;
+    }
+    json_decref(p->discovery);
+    p->discovery = document;
+    fetch_document(p, web_get_string(document, "jwks_uri"), on_keys);
+}
+
+static void refresh_if_due(struct oidc_provider *p)
+{
+    struct lane *l = p->service->lane;
+    if (p->http != NULL || env_now_ms(l->env) < p->due_ms || p->info->jwks[0] != '\0') {
+        return;
+    }
+    p->started_ms = env_now_ms(l->env);
+    p->started_after = p->service->requests;
+    l->metrics.oidc_refreshes_total++;
+    char url[IAM_ARN_SIZE];
+    const char *issuer = p->info->url;
+    snprintf(url, sizeof url, "%s%s.well-known/openid-configuration", issuer,
+             issuer[strlen(issuer) - 1] == '/' ? "" : "/");
+    fetch_document(p, url, on_discovery);
+}
+
+int provider_await_refresh(struct oidc_provider *p, struct sign_on *r)
+{
+    if (p->error[0] != '\0') {
+        r->result.unreachable = true;
+        return err_code(SLUICE_E_NOT_READY, r->err, "provider %s is unavailable: %s", p->name.name,
+                        p->error);
+    }
+    p->due_ms = min_u64(p->due_ms, p->started_ms + REFRESH_MIN_MS);
+    refresh_if_due(p);
+    return sign_on_enter(r, SIGN_ON_AWAITS_KEYS, p->name.account);
+}
+
+/* ---- following the access state ---- */
+
+static void forget_fetched(struct oidc_provider *p)
+{
+    provider_http_cancel(p->http);
+    json_decref(p->discovery);
+    json_decref(p->keys);
+    p->http = NULL;
+    p->discovery = p->keys = NULL;
+    p->due_ms = p->current_for = 0;
+    p->error[0] = '\0';
+}
+
+static void remove_provider(struct oidc_provider *p)
+{
+    TAILQ_REMOVE(&p->service->providers, p, link);
+    forget_fetched(p);
+    sluice__oidc_provider__free_unpacked(p->info, NULL);
+    free(p);
+}
+
+/* Keeps the keys unless their source has changed, so that an edit during an outage is harmless. */
+static void load_provider(struct oidc_provider *p, const struct access_object *o)
+{
+    Sluice__OidcProvider *old = p->info;
+    Sluice__OidcProvider *info = sluice__oidc_provider__unpack(unpack_memory(), o->n, o->body);
+    if (info == NULL || !iam_issuer_is_valid(info->url)) {
+        sluice__oidc_provider__free_unpacked(info, NULL);
+        remove_provider(p);
+        return;
+    }
+    if (old == NULL || old->created_ms != info->created_ms || strcmp(old->ca, info->ca) != 0 ||
+        strcmp(old->jwks, info->jwks) != 0) {
+        forget_fetched(p);
+        if (info->jwks[0] != '\0') {
+            p->keys = web_keys_parse(info->jwks, strlen(info->jwks), p->error);
+            p->current_for = UINT64_MAX;
+        }
+    }
+    p->info = info;
+    p->index = o->index;
+    sluice__oidc_provider__free_unpacked(old, NULL);
+}
+
+static struct oidc_provider *find_or_add(struct sign_on_service *s, const struct access_object *o)
+{
+    struct oidc_provider *p;
+    TAILQ_FOREACH(p, &s->providers, link)
+    {
+        if (strcmp(p->name.name, o->name) == 0 && strcmp(p->name.account, o->account) == 0) {
+            return p;
+        }
+    }
+    p = xcalloc(1, sizeof *p);
+    p->service = s;
+    memcpy(p->name.account, o->account, sizeof p->name.account);
+    memcpy(p->name.name, o->name, sizeof p->name.name);
+    TAILQ_INSERT_TAIL(&s->providers, p, link);
+    return p;
+}
+
+static void follow_state(struct sign_on_service *s, const struct access_state *state)
+{
+    for (struct oidc_provider *p = TAILQ_FIRST(&s->providers), *next; p != NULL; p = next) {
+        next = TAILQ_NEXT(p, link);
+        if (access_state_find(state, ACCESS_PROVIDER, p->name.account, p->name.name) == NULL) {
+            remove_provider(p);
+        }
+    }
+    unsigned end = access_state_position(state, ACCESS_PROVIDER, "~", "");
+    for (unsigned i = access_state_position(state, ACCESS_PROVIDER, "", ""); i < end; i++) {
+        sluice_assert(state != NULL);
+        struct oidc_provider *p = find_or_add(s, &state->objects[i]);
+        if (p->info == NULL || p->index != state->objects[i].index) {
+            load_provider(p, &state->objects[i]);
+        }
+    }
+}
+
+void providers_update(struct sign_on_service *s)
+{
+    struct lane *l = s->lane;
+    if (s->access_version != access_version(l->access)) {
+        s->access_version = access_version(l->access);
+        follow_state(s, access_get_state(l->access));
+        sign_on_wake(s);
+    }
+    l->metrics.oidc_providers_failing = 0;
+    struct oidc_provider *p;
+    TAILQ_FOREACH(p, &s->providers, link)
+    {
+        refresh_if_due(p);
+        l->metrics.oidc_providers_failing += p->error[0] != '\0';
+    }
+}
+
+void providers_free(struct sign_on_service *s)
+{
+    follow_state(s, NULL);
+}
