@@ -36,7 +36,9 @@ static void parse_form(const uint8_t *data, size_t size)
     struct arena arena;
     Sluice__IamRequest m;
     arena_init(&arena, CALL_MEMORY);
-    if (iam_form_parse(form, size, "Tags TagKeys PolicyArns Policy MaxItems VersionId OnlyAttached",
+    if (iam_form_parse(form, size,
+                       "Tags TagKeys PolicyArns Policy MaxItems VersionId OnlyAttached "
+                       "ClientID ClientIDList ThumbprintList",
                        &arena, &m, err)) {
         sluice_assert(m.n_tags <= TAGS_MAX && protobuf_c_message_check(&m.base));
     }

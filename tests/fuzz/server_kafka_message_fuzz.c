@@ -41,6 +41,9 @@ static void fuzz_sasl(struct kafka_bytes in, size_t first_len)
     struct scram_exchange s = {.hash = SCRAM_SHA_256};
     struct kafka_bytes password;
     char reply[SCRAM_FINAL_SIZE];
+    char *token, *role, *fields = sasl_bearer_parse(in, &token, &role);
+    sluice_assert(fields == NULL || strlen(token) + strlen(role) < in.len);
+    free(fields);
     if (sasl_plain_parse(in, s.name, &password)) {
         sluice_assert(password.data + password.len == in.data + in.len);
     }

@@ -15,11 +15,11 @@ must "three nodes start" cluster_up "$work/cluster" --nodes 3 --workers 1
 check "IAM and STS" run_parts roles roles policies sessions restrictions command_line
 check "jobs" run_parts roles_jobs delivery function_and_mapping mistakes query session_as_owner
 "$sluice" role assume reader -o json >"$work/session.json"
-refusal=$(
+output=$(
     eval "$("$sluice" role assume reader)"
-    env -u SLUICE_CERT -u SLUICE_KEY "$sluice" stream list 2>&1 || true
+    env -u SLUICE_CERT -u SLUICE_KEY "$sluice" cluster status 2>&1 || true
 )
-check "the native port explains why it refuses a session" grep -q "AWS endpoint" <<<"$refusal"
+check "the native port authorizes a session" grep -q "assumed-role/reader/sluice" <<<"$output"
 leader=$("$sluice" cluster status -o json | jq .controller_leader)
 must "the controller's leader is killed" "$cluster" kill "$leader" --dir "$work/cluster"
 ROLES_DEAD=$leader ROLES_SESSION=$work/session.json check "two nodes" run_parts roles node_loss

@@ -1,5 +1,7 @@
 """Checks that a second account can use all of its own resources, and nothing of the cluster."""
 
+import re
+
 from common import DENIED, OK
 from entry import Entry, allow
 
@@ -18,7 +20,8 @@ def run_entry(checker, entry, needs):
     """Sends the request as the second account's administrator, about that account's resources."""
     world = checker.world
     outsider = world.users["outsider"]
-    if any(set(need.actions) <= CLUSTER_WIDE for need in needs):
+    changes_provider = re.search(r"iam:(?!Get|List)\w+OpenIDConnect", entry.needs)
+    if changes_provider or any(set(need.actions) <= CLUSTER_WIDE for need in needs):
         checker.cell(entry, "second account", outsider, entry.build(world.foreign), {DENIED})
         return
     tenant = world.foreign.derive(entry.fresh)

@@ -5,6 +5,7 @@ import json
 
 import accounts
 import snapshot
+import web_identity
 from common import DENIED, INVALID, NOT_FOUND, OK, UNAUTHENTICATED, SetupError
 from entry import deny_policy, exact_policy, lesser_policy, neighbor_policy, parse_needs
 from tenant import VICTIM_RECORDS
@@ -78,10 +79,16 @@ class Checker:
     # ---- the users ----
 
     def run_unauthenticated(self, entry):
+        if entry.front == "native" and entry.operation != "hello":
+            expected = {entry.control if entry.public else UNAUTHENTICATED}
+            expected = {OK} if entry.operation == "ping" else expected
+            request = entry.build(self.world.victim)
+            self.cell(entry, "signing on", self.world.users["signing on"], request, expected)
         if entry.front == "native" and entry.operation not in ("hello", "ping"):
             return  # without an accepted Hello, the request is never sent
-        for role in "anonymous", "deleted-key":
-            expected = {OK} if entry.public and not entry.needs else {UNAUTHENTICATED}
+        tokens = ["expired token", "untrusted token"] if entry.front in ("native", "kafka") else []
+        for role in "anonymous", "deleted-key", *tokens:
+            expected = {entry.control} if entry.public and not entry.needs else {UNAUTHENTICATED}
             if entry.closed or entry.verdict:
                 expected = {entry.closed or DENIED, UNAUTHENTICATED}
             self.cell(entry, role, self.world.users[role], entry.build(self.world.victim), expected)
@@ -177,6 +184,7 @@ class Checker:
             entry.mixed(world.scratch, world.victim)
         self.run_control(entry, needs)
         columns = {"nobody": "nobody", "neighbor": "neighbor", "revoked": "holder"}
+        columns |= {name: name for name in web_identity.get_callers(entry.front)}
         if entry.front == "native":
             columns["forger"] = "forger"
             if not any("RunJobs" in need.actions[0] for need in needs):

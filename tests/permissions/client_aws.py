@@ -111,7 +111,7 @@ def send_once(front, user, node, operation, request):
     host, port = NODES[node]
     signed = AWSRequest(method, f"https://{host}:{port}{path}", headers, body.encode())
     if user.access_key:
-        credentials = Credentials(user.access_key, user.secret)
+        credentials = Credentials(user.access_key, user.secret, user.session_token or None)
         SigV4Auth(credentials, SIGNING_NAMES.get(front, front), REGION).add_auth(signed)
     connection = connection_of(user, node)
     connection.request(method, path, body.encode(), dict(signed.headers))

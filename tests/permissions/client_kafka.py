@@ -150,7 +150,14 @@ class Connection:
         body["message"] = next(filter(None, find_values(body, "error_message")), "")
         return Response(OUTCOMES.get(error, error), body, raw)
 
+    def present_token(self, token: str, role: str = "") -> Response:
+        self.call("SaslHandshake", {"mechanism": "OAUTHBEARER"})
+        message = f"n,,\1auth=Bearer {token}\1" + (f"role={role}\1\1" if role else "\1")
+        return self.call("SaslAuthenticate", {"auth_bytes": message})
+
     def sign_in(self, user: User) -> Response:
+        if user.web_token:
+            return self.present_token(user.web_token)
         self.call("SaslHandshake", {"mechanism": "PLAIN"})
         return self.call("SaslAuthenticate", {"auth_bytes": f"\0{user.access_key}\0{user.secret}"})
 

@@ -44,14 +44,17 @@ def connect(node):
 
 def prove(user, binding):
     """Returns the fields of a Hello that authenticate the user (proto/hello_proof.h)."""
+    name = user.session_token or user.access_key
+    if user.web_token:
+        return {"access_key": name, "web_token": user.web_token}
     now = int(time.time() * 1000)
     key = f"AWS4{user.secret}".encode()
     for part in time.strftime("%Y%m%d", time.gmtime(now // 1000)), "native", "sluice":
         key = wire.mac(key, part.encode())
     key = wire.mac(key, b"aws4_request")
-    text = f"sluice-hello-1\n{user.access_key[:256]}\n{now}\n{binding.hex()}"
+    text = f"sluice-hello-1\n{name[:256]}\n{now}\n{binding.hex()}"
     proof = wire.mac(key, text.encode()).hex()
-    return {"access_key": user.access_key, "time_ms": now, "proof": proof}
+    return {"access_key": name, "time_ms": now, "proof": proof}
 
 
 class Connection:

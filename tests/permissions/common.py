@@ -38,6 +38,8 @@ class User:
     job: str = ""  # KIND/NAME for which native connections act
     prefix: bytes = b""  # precedes each native message but the Hello
     shared: bool = False  # native connections are of the kind that jobs share
+    session_token: str = ""
+    web_token: str = ""  # replaces the secret
     connections: dict = field(default_factory=dict)
     cookies: dict = field(default_factory=dict)
 

@@ -1,12 +1,15 @@
-"""Lists the operations on roles and managed policies, natively and through IAM and STS."""
+"""Lists the operations on roles, policies and providers, natively and through IAM and STS."""
 
 import json
+import re
 from collections.abc import Callable
 from typing import Any
 
+from common import DENIED, INVALID, OK
 from entry import Entry
 from table_native_jobs import USES, action, change, code, create, settings
 from tenant import AWS_POLICY, TRUST, Tenant, b64
+from web_identity import make_token
 
 Request = dict[str, Any]
 DOCUMENT = json.dumps({"Statement": {"Effect": "Allow", "Action": "s3:*", "Resource": "*"}})
@@ -15,6 +18,9 @@ DOCUMENT = json.dumps({"Statement": {"Effect": "Allow", "Action": "s3:*", "Resou
 PARAMETERS: dict[str, tuple[Request, Request]] = {
     "aws": ({"policy": AWS_POLICY}, {"PolicyArn": AWS_POLICY}),
     "boundary": ({"boundary": AWS_POLICY}, {"PermissionsBoundary": AWS_POLICY}),
+    "client": ({"client_ids": ["new"]}, {"ClientID": "new"}),
+    "old-client": ({"client_ids": ["planted"]}, {"ClientID": "planted"}),
+    "thumbprint": ({"thumbprints": ["0" * 40]}, {"ThumbprintList.member.1": "0" * 40}),
     "description": ({"description": "new"}, {"Description": "new"}),
     "document": ({"document": DOCUMENT}, {"PolicyDocument": DOCUMENT}),
     "first-trust": ({"document": TRUST}, {"AssumeRolePolicyDocument": TRUST}),
@@ -66,6 +72,17 @@ OPERATIONS = [
     ("UpdateAssumeRolePolicy", "role", "trust", ""),
     ("UpdateRole", "role", "description", ""),
     ("UpdateRoleDescription", "role", "description", "tag"),
+    ("AddClientIDToOpenIDConnectProvider", "provider", "client", ""),
+    ("CreateOpenIDConnectProvider", "new_provider", "", ""),
+    ("CreateOpenIDConnectProvider tags", "new_provider", "tag", ""),
+    ("DeleteOpenIDConnectProvider", "provider", "", ""),
+    ("GetOpenIDConnectProvider", "provider", "", "tag"),
+    ("ListOpenIDConnectProviderTags", "provider", "", "tag"),
+    ("ListOpenIDConnectProviders", "*", "", ""),
+    ("RemoveClientIDFromOpenIDConnectProvider", "provider", "old-client", ""),
+    ("TagOpenIDConnectProvider", "provider", "tag", ""),
+    ("UntagOpenIDConnectProvider", "provider", "untag", ""),
+    ("UpdateOpenIDConnectProviderThumbprint", "provider", "thumbprint", ""),
 ]
 
 
@@ -74,16 +91,20 @@ def operation_entries(case: str, resource: str, parameters: str, shows: str) -> 
     operation, kind = case.split(maxsplit=1)[0], resource.rsplit("_", maxsplit=1)[-1]
     front = "sts" if operation == "AssumeRole" else "iam"
     reads, creates = operation.startswith(("Get", "List")), resource.startswith("new_")
-    by_arn = front == "sts" or (kind == "policy" and not creates)
+    by_arn = front == "sts" or (kind != "role" and not creates)
+    title = "OpenIDConnectProvider" if kind == "provider" else kind.title()
+    field = "Url" if resource == "new_provider" else title + ("Arn" if by_arn else "Name")
     needs = f"{front}:{operation} {resource}"
     if case != operation:
-        needs += f";iam:Tag{kind.title()} {resource}"
+        needs += f";iam:Tag{title} {resource}"
 
     def build(t: Tenant, form: int, key: str) -> Request:
         request = {k: v for name in parameters.split() for k, v in PARAMETERS[name][form].items()}
         if resource != "*":
             arn = t.arn(resource)
             request[key] = arn if key.endswith("Arn") else arn.split("/")[-1]
+            if key in ("provider", "Url"):
+                request[key] = "http://" + arn.split("/", 1)[1]
         return request
 
     fresh = "" if reads or creates else resource
@@ -100,7 +121,7 @@ def operation_entries(case: str, resource: str, parameters: str, shows: str) -> 
             front,
             case,
             needs,
-            lambda t: build(t, 1, kind.title() + ("Arn" if by_arn else "Name")),
+            lambda t: build(t, 1, field),
             shows,
             fresh,
             own_account=creates or resource == "*",
@@ -121,8 +142,25 @@ def create_with_role(kind: str) -> Entry:
     )
 
 
+def signing_on(front: str, name: str, outcome: str, role: Callable[[Tenant], str]) -> Entry:
+    """The outcome depends only on the token, whatever the caller's own permissions are."""
+
+    def build(t: Tenant) -> Request:
+        token = make_token(t.world, "neighbor")
+        if front == "native":
+            return {"kind": re.split("[. ]", name)[1], "token": token, "role": role(t)}
+        return {"RoleArn": role(t), "RoleSessionName": "matrix", "WebIdentityToken": token}
+
+    return Entry(front, name, "", build, control=outcome, public=True, own_account=True)
+
+
 PAIRS = [operation_entries(*row) for row in OPERATIONS]
 NATIVE = [pair[0] for pair in PAIRS] + [
+    operation_entries("UpdateOpenIDConnectProvider", "provider", "client", "")[0],
+    *(signing_on("native", f"sign_on.{k}", OK, lambda t: "") for k in ("PROVIDERS", "ROLES")),
+    signing_on("native", "sign_on.REDEEM", INVALID, lambda t: ""),
+    signing_on("native", "sign_on.ASSUME", OK, lambda t: ""),
+    signing_on("native", "sign_on.ASSUME other", DENIED, lambda t: t.arn("role")),
     *map(create_with_role, ["DELIVERY", "FUNCTION", "QUERY"]),
     passing(
         "native",
@@ -138,6 +176,8 @@ NATIVE = [pair[0] for pair in PAIRS] + [
     ),
 ]
 ENTRIES = [pair[1] for pair in PAIRS] + [
+    signing_on("sts", "AssumeRoleWithWebIdentity", OK, lambda t: "scratch-web"),
+    signing_on("sts", "AssumeRoleWithWebIdentity other", DENIED, lambda t: t.arn("role")),
     passing(
         "lambda",
         "UpdateFunctionCode",

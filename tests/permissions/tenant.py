@@ -8,6 +8,7 @@ import json
 import time
 import zipfile
 
+import web_identity
 import wire
 from common import ACCOUNT, REGION, SetupError, await_setup
 
@@ -43,6 +44,7 @@ ARN_FORMS = {
     "alias": ("kms", ""),
     "user": ("iam", "user/"),
     "role": ("iam", "role/"),
+    "provider": ("iam", "oidc-provider/"),
     "policy": ("iam", "policy/"),
     "delivery": ("firehose", "deliverystream/"),
     "function": ("lambda", "function:"),
@@ -136,6 +138,7 @@ class Tenant:
         name = self.new if what.startswith("new_") else getattr(self, what)
         service, prefix = ARN_FORMS[kind]
         prefix = "alias/" if what == "new_alias" else prefix
+        prefix += self.world.endpoint.url.split("//")[1] + "/" if kind == "provider" else ""
         region = "" if service == "iam" else REGION
         return f"arn:aws:{service}:{region}:{self.account}:{prefix}{name}"
 
@@ -470,6 +473,21 @@ class Tenant:
     def role(self) -> str:
         trust = TRUST.replace(ACCOUNT, self.account)
         self.iam("CreateRole", role=self.name, document=trust, tags=self.tags())
+        return self.name
+
+    @resource
+    def provider(self) -> str:
+        """Returns the path of its URL. Only the cluster's account can register it."""
+        secret = {"key": "client_secret", "value": self.marker("client secret")}
+        self.world.native(
+            "iam_change",
+            operation="CreateOpenIDConnectProvider",
+            account=self.account,
+            provider=f"{self.world.endpoint.url}/{self.name}",
+            client_ids=["planted"],
+            settings=[web_identity.KEYS, secret],
+            tags=self.tags(),
+        )
         return self.name
 
     @resource

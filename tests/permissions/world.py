@@ -12,6 +12,7 @@ import client_aws
 import client_console
 import client_kafka
 import client_native
+import web_identity
 import wire
 from common import ACCOUNT, OK, OTHER_ACCOUNT, REGION, SetupError, User, await_setup
 from endpoint import Endpoint
@@ -172,6 +173,7 @@ class World:
     def populate(self):
         self.create_users()
         self.delete_key_in_use()
+        web_identity.create_users(self)
         secret = self.markers.get("cluster", "connection secret")
         for account in ACCOUNT, OTHER_ACCOUNT:
             fields = {"secret": secret, "account": account, "user": "u"}

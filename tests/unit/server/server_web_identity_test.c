@@ -1,0 +1,166 @@
+/* OpenID Connect: the stored provider, signatures, URLs, and trust policies. */
+#include "server/access/web_identity.h"
+#include "server/policy/policy.h"
+#include "tests/unit/server/server_access_fixture.h"
+
+#include "tests/unit/golden.h"
+
+enum { SIZE = 1024 };
+
+static bool is_accepted(const char *compact, const json_t *keys)
+{
+    struct web_token t;
+    char err[ERR_MAX];
+    bool ok =
+        web_token_parse(&t, compact, err) && web_token_verify(&t, keys) == WEB_SIGNATURE_VALID;
+    web_token_free(&t);
+    return ok;
+}
+
+static void test_stored_keys_accept_only_the_unchanged_token(void **state)
+{
+    (void)state;
+    uint8_t body[SIZE], token[SIZE] = {0};
+    char err[ERR_MAX];
+    size_t n = golden_read("server_web_token_fuzz.provider", body, sizeof body);
+    Sluice__OidcProvider *p = sluice__oidc_provider__unpack(NULL, n, body);
+    snprintf(err, sizeof err, "%s %d %s %s %s %s %s %s %zu", p->url, (int)p->created_ms,
+             p->client_ids[0], p->thumbprints[0], p->tags[0]->value, p->ca, p->sign_in_client,
+             p->scopes, p->sealed_secret.len);
+    assert_string_equal(err, "https://id.test/a 1000 app t v c app openid 2");
+    json_t *keys = web_keys_parse(p->jwks, strlen(p->jwks), err);
+    n = golden_read("server_web_token_fuzz.token", token, sizeof token);
+    assert_true(is_accepted((char *)token, keys));
+    for (size_t bit = 0; bit < 8 * n; bit++) {
+        token[bit / 8] ^= 1u << bit % 8;
+        assert_false(is_accepted((char *)token, keys));
+        token[bit / 8] ^= 1u << bit % 8;
+    }
+    while (n > 0) {
+        token[--n] = '\0';
+        assert_false(is_accepted((char *)token, keys));
+    }
+    json_decref(keys);
+    sluice__oidc_provider__free_unpacked(p, NULL);
+}
+
+static void test_plain_http_needs_loopback(void **state)
+{
+    (void)state;
+    static const char *const valid[] = {"https://id.test", "https://id.test:8443/a/",
+                                        "http://127.0.0.1:1/a", "http://[::1]",
+                                        "http://localhost:80"};
+    static const char *const invalid[] = {"http://id.test",
+                                          "http://127.0.0.1.id.test",
+                                          "http://localhost:1@id.test",
+                                          "https://",
+                                          "https:///a",
+                                          "https://id.test#a",
+                                          "https://https://id.test",
+                                          "id.test",
+                                          ""};
+    for (size_t i = 0; i < ARRAY_LEN(valid); i++) {
+        assert_true(iam_issuer_is_valid(valid[i]));
+    }
+    for (size_t i = 0; i < ARRAY_LEN(invalid); i++) {
+        assert_false(iam_issuer_is_valid(invalid[i]));
+    }
+}
+
+enum trust_outcome { UNTRUSTED, TRUSTED, REJECTED };
+
+static void note_role(void *outcome, const Sluice__RoleInfo *role)
+{
+    (void)role;
+    *(enum trust_outcome *)outcome = TRUSTED;
+}
+
+/* The statements have single quotes. */
+static enum trust_outcome evaluate_trust(const char *statements, const struct web_token *token)
+{
+    char document[SIZE], err[ERR_MAX];
+    snprintf(document, sizeof document, "{'Statement':[%s]}", statements);
+    for (char *at; (at = strchr(document, '\'')) != NULL;) {
+        *at = '"';
+    }
+    struct policy *p = policy_parse_new(document, strlen(document), POLICY_OF_TRUST, "aws", err);
+    if (p == NULL) {
+        return REJECTED;
+    }
+    policy_free(p);
+    Sluice__RoleInfo role = SLUICE__ROLE_INFO__INIT;
+    role.name = TEXT("app");
+    role.id = 1;
+    role.trust_policy = document;
+    struct access_world w;
+    uint8_t body[2 * SIZE];
+    begin(&w);
+    put(&w, ACCESS_ROLE, OWN, "app", body, sluice__role_info__pack(&role, body));
+    struct access *a = access_make(w.state, w.ring, &own, NULL);
+    const struct caller from = {.source = "10.0.0.1"};
+    const struct web_identity identity = {token, OWN, "id.test/a", "visit", &from, 0};
+    enum trust_outcome outcome = UNTRUSTED;
+    assert_true(web_identity_visit_roles(a, &identity, "", note_role, &outcome));
+    access_unref(a);
+    end(&w);
+    return outcome;
+}
+
+#define RULE(effect, principal) "{'Effect':'" effect "','Action':'sts:*','Principal':" principal
+#define PROVIDER(account) "{'Federated':'arn:aws:iam::" account ":oidc-provider/id.test/a'}"
+#define WHEN(test, key, value) ",'Condition':{'" test "':{'" key "':'" value "'}}}"
+#define ALLOW_IF(test, claim, value) \
+    RULE("Allow", PROVIDER(OWN)) WHEN(test, "id.test/a:" claim, value)
+#define ANN ALLOW_IF("StringEquals", "sub", "ann")
+#define BOB ALLOW_IF("StringEquals", "sub", "bob")
+
+static void test_trust_policies(void **state)
+{
+    (void)state;
+    static const struct {
+        enum trust_outcome expected;
+        const char *statements;
+    } cases[] = {
+        {TRUSTED, ANN},
+        {TRUSTED, ALLOW_IF("StringEquals", "aud", "app")},
+        {TRUSTED, ALLOW_IF("ForAnyValue:StringLike", "groups", "o*")},
+        {TRUSTED, ALLOW_IF("NumericGreaterThan", "realm.level", "2")},
+        {TRUSTED, ANN "," RULE("Deny", "'*'") WHEN("NotIpAddress", "aws:SourceIp", "10.0.0.0/8")},
+        {UNTRUSTED, ANN "," RULE("Deny", "'*'") WHEN("IpAddress", "aws:SourceIp", "10.0.0.0/8")},
+        {UNTRUSTED,
+         ANN "," RULE("Deny", PROVIDER(OWN)) WHEN("StringEquals", "id.test/a:groups", "ops")},
+        {UNTRUSTED, ALLOW_IF("StringEquals", "sub", "root")},
+        {UNTRUSTED, ALLOW_IF("StringEquals", "email", "boss@id.test")},
+        {UNTRUSTED, BOB "," RULE("Allow", "'*'") "}"},
+        {UNTRUSTED, BOB "," RULE("Allow", "{'AWS':'" OWN "'}") "}"},
+        {UNTRUSTED, RULE("Allow", PROVIDER(OTHER)) WHEN("StringEquals", "id.test/a:sub", "ann")},
+        {REJECTED, RULE("Allow", PROVIDER(OWN)) "}"},
+        {REJECTED, RULE("Allow", PROVIDER(OWN)) WHEN("StringEquals", "id.test:sub", "ann")},
+        {REJECTED, RULE("Allow", PROVIDER(OWN)) WHEN("Bool", "aws:SecureTransport", "true")},
+        {REJECTED, ALLOW_IF("StringLike", "sub", "*")},
+        {REJECTED, ALLOW_IF("StringNotEquals", "sub", "bob")},
+        {REJECTED, ALLOW_IF("StringEqualsIfExists", "team", "a")},
+        {REJECTED, ALLOW_IF("ForAllValues:StringEquals", "groups", "dev")},
+        {REJECTED, ALLOW_IF("Null", "sub", "false")},
+    };
+    char compact[SIZE] = "", err[ERR_MAX];
+    golden_read("server_web_token_fuzz.token", (uint8_t *)compact, sizeof compact);
+    struct web_token token;
+    assert_true(web_token_parse(&token, compact, err));
+    for (size_t i = 0; i < ARRAY_LEN(cases); i++) {
+        if (evaluate_trust(cases[i].statements, &token) != cases[i].expected) {
+            fail_msg("%s", cases[i].statements);
+        }
+    }
+    web_token_free(&token);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(test_stored_keys_accept_only_the_unchanged_token),
+        cmocka_unit_test(test_plain_http_needs_loopback),
+        cmocka_unit_test(test_trust_policies),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
