@@ -1,0 +1,328 @@
+"""The users and measurements of the benchmark `neighbors`."""
+
+import argparse
+import contextlib
+import http.client
+import itertools
+import json
+import multiprocessing
+import os
+import shlex
+import signal
+import socket
+import ssl
+import struct
+import subprocess
+import sys
+import threading
+import time
+from collections.abc import Callable, Iterator
+from concurrent.futures import ThreadPoolExecutor
+from pathlib import Path
+from typing import Any
+
+from botocore.auth import SigV4Auth
+from botocore.awsrequest import AWSRequest
+from botocore.credentials import Credentials
+
+SHARDS = 12
+RAMP_SECONDS = 3
+STREAM_ARN = "arn:aws:kinesis:us-east-1:000000000000:stream/"
+Result = dict[str, float]
+
+
+class User:
+    """One user's clients for one cluster. Responses with records are not parsed, to save CPU."""
+
+    def __init__(self, env: dict[str, str]) -> None:
+        self.env = env
+        self.key = env["AWS_ACCESS_KEY_ID"], env["AWS_SECRET_ACCESS_KEY"]
+        self.tls = ssl.create_default_context(cafile=env["SLUICE_CA"])
+
+    def cli(self, words: str, text: str = "", timeout: float = 120) -> str:
+        command = [args.sluice, *words.split()]
+        done = subprocess.run(
+            command,
+            env=self.env,
+            input=text,
+            text=True,
+            capture_output=True,
+            timeout=timeout,
+            check=False,
+        )
+        if done.returncode != 0:
+            raise OSError(f"sluice {words}: {done.stderr.strip()}")
+        return done.stdout
+
+    def add_user(self, name: str) -> "User":
+        allow = {"Effect": "Allow", "Action": ["kinesis:*", "sluice:Get*"], "Resource": "*"}
+        self.cli(f"user create {name}")
+        self.cli(f"policy set {name} -", json.dumps({"Version": "2012-10-17", "Statement": allow}))
+        self.cli(f"policy attach {name} --user {name}")
+        user = User(self.env | parse_variables(self.cli(f"user key create {name}")))
+        time.sleep(0.5)  # until all nodes have the key
+        return user
+
+    def address(self, variable: str, i: int) -> tuple[str, int]:
+        host, port = self.env[variable].split(",")[i % 3].split("//")[-1].split(":")
+        return host, int(port)
+
+    def connect_kafka(self, i: int) -> socket.socket:
+        address = self.address("KAFKA_BOOTSTRAP_SERVERS", i)
+        s = self.tls.wrap_socket(socket.create_connection(address), server_hostname=address[0])
+        token = "\0".join(("", *self.key)).encode()
+        call_kafka(s, 17, 1, b"\0\5PLAIN")
+        call_kafka(s, 36, 0, struct.pack(">i", len(token)) + token)
+        return s
+
+    def connect_http(self, i: int, variable: str = "KINESIS_ENDPOINTS") -> Any:
+        return http.client.HTTPSConnection(*self.address(variable, i), context=self.tls)
+
+    def call_aws(self, connection: Any, operation: str, **body: Any) -> Any:
+        headers = {
+            "X-Amz-Target": f"Kinesis_20131202.{operation}",
+            "Content-Type": "application/x-amz-json-1.1",
+        }
+        url = f"https://{connection.host}:{connection.port}/"
+        request = AWSRequest("POST", url, headers, json.dumps(body).encode())
+        SigV4Auth(Credentials(*self.key), "kinesis", "us-east-1").add_auth(request)
+        connection.request("POST", "/", request.data, dict(request.headers))
+        response = connection.getresponse()
+        if response.status != 200:
+            raise OSError(f"{operation}: {response.read(200)}")
+        return response
+
+    def sum_metric(self, name: str) -> float:
+        total = 0.0
+        for i in range(3):
+            connection = self.connect_http(i, "ADMIN_ENDPOINTS")
+            connection.request("GET", "/metrics")
+            lines = connection.getresponse().read().decode().splitlines()
+            prefixes = f"sluice_{name} ", f"sluice_{name}{{"
+            total += sum(float(x.split()[-1]) for x in lines if x.startswith(prefixes))
+        return total
+
+
+def parse_variables(text: str) -> dict[str, str]:
+    pairs = (word.split("=", 1) for word in shlex.split(text) if "=" in word)
+    return {name: value for name, value in pairs if name not in ("SLUICE_CERT", "SLUICE_KEY")}
+
+
+def call_kafka(s: socket.socket, key: int, version: int, body: bytes) -> int:
+    """Discards the response, and returns its size."""
+    s.sendall(struct.pack(">ihhih", 10 + len(body), key, version, 1, -1) + body)
+    left = size = int.from_bytes(s.recv(4), "big")
+    while left > 0 and (n := len(s.recv(min(left, 16384)))) > 0:
+        left -= n
+    if size == 0 or left > 0:
+        raise OSError("the node closed the connection")
+    return size
+
+
+# ---- neighbors: each function runs on several threads, and is repeated when it ends ----
+
+
+def put_native(user: User, stream: str) -> None:
+    user.cli(f"bench put --stream {stream} --shards 3 --producers 20 --duration 1h", timeout=3600)
+
+
+def put_kafka(user: User, stream: str) -> None:
+    options = {
+        "bootstrap.servers": user.env["KAFKA_BOOTSTRAP_SERVERS"],
+        "security.protocol": "SASL_SSL",
+        "ssl.ca.location": user.env["SLUICE_CA"],
+        "sasl.mechanism": "PLAIN",
+        "sasl.username": user.key[0],
+        "sasl.password": user.key[1],
+    }
+    command = ["kcat", "-Pq", "-t", stream, *(f"-X{k}={v}" for k, v in options.items())]
+    subprocess.run([*command, "-l", args.work / "lines"], check=True)
+
+
+def read_native(_: int) -> None:
+    bob.cli(f"bench read --stream old --shards {SHARDS} --records {args.records}")
+
+
+def read_kafka(i: int, topic: bytes, records: int) -> None:
+    s, offset = bob.connect_kafka(i // SHARDS), i * 331
+    head = struct.pack(">iiiibih", -1, 500, 1, 50 << 20, 0, 1, len(topic)) + topic
+    while True:
+        offset %= records * 3 // 4 // SHARDS
+        partition = struct.pack(">iiqi", 1, i % SHARDS, offset, 1 << 20)
+        offset += call_kafka(s, 1, 4, head + partition) // 1040
+
+
+def read_get_records(i: int) -> None:
+    c = bob.connect_http(i // SHARDS)
+    shard = {"StreamName": "old", "ShardId": f"shardId-{i % SHARDS:012}"}
+    start = bob.call_aws(c, "GetShardIterator", ShardIteratorType="TRIM_HORIZON", **shard)
+    iterator = json.load(start)
+    while True:
+        bob.call_aws(c, "GetRecords", **iterator).read()
+
+
+def read_push(i: int) -> None:
+    for consumer in itertools.cycle(consumers):  # each may subscribe only once in 5 s
+        with contextlib.closing(bob.connect_http(i)) as c, contextlib.suppress(OSError):
+            bob.call_aws(
+                c,
+                "SubscribeToShard",
+                ConsumerARN=consumer,
+                ShardId=f"shardId-{i:012}",
+                StartingPosition={"Type": "TRIM_HORIZON"},
+            ).read(args.records // SHARDS * 1024)
+
+
+def leak_connections(i: int) -> None:
+    leaked = []
+    while True:
+        try:
+            leaked.append(bob.connect_kafka(i))
+        except OSError:
+            time.sleep(0.05)
+
+
+def flood_control_plane(i: int) -> None:
+    c = bob.connect_http(i)
+    for n in itertools.count():
+        with contextlib.suppress(OSError):
+            bob.call_aws(c, "AddTagsToStream", StreamName="old", Tags={"n": f"{i}-{n}"}).read()
+            bob.call_aws(c, "ListShards", StreamName="old").read()
+
+
+# The threads, their function, and the metric that shows that the load has reached the nodes.
+NEIGHBORS: dict[str, tuple[int, Callable[[int], None], str]] = {
+    "throttled-native": (1, lambda _: put_native(bob, "limited"), "put_bytes_total"),
+    "throttled-kafka": (20, lambda _: put_kafka(bob, "limited"), "put_bytes_total"),
+    "over-quota": (8, lambda _: put_kafka(capped, "unlimited"), "put_bytes_total"),
+    "backlog-native": (4, read_native, "fetch_bytes_total"),
+    "backlog-push": (SHARDS, read_push, "push_bytes_total"),
+    "backlog-get-records": (3 * SHARDS, read_get_records, "fetch_bytes_total"),
+    "backlog-kafka": (48, lambda i: read_kafka(i, b"old", args.records), "fetch_bytes_total"),
+    "backlog-compacted": (
+        48,
+        lambda i: read_kafka(i, b"table", args.records // 4),
+        "compacted_reads_total",
+    ),
+    "leaked-connections": (3, leak_connections, "kafka_connections"),
+    "control-plane": (24, flood_control_plane, "audit_events_total"),
+    "unthrottled": (1, lambda _: put_native(bob, "unlimited"), "put_bytes_total"),
+}
+
+
+def generate_load(name: str) -> None:
+    os.setpgid(0, 0)
+    os.nice(10)
+    threads, function, _ = NEIGHBORS[name]
+    errors = itertools.count()
+
+    def repeat(i: int) -> None:
+        while True:
+            try:
+                function(i)
+            except (OSError, http.client.HTTPException, subprocess.SubprocessError) as e:
+                if next(errors) == 0:
+                    print(f"{name}: the neighbor's first error: {e}", file=sys.stderr)
+                time.sleep(0.1)
+
+    for i in range(threads):
+        threading.Thread(target=repeat, args=(i,), daemon=True).start()
+    multiprocessing.parent_process().join()
+    os.killpg(0, signal.SIGKILL)
+
+
+@contextlib.contextmanager
+def neighbor(name: str) -> Iterator[None]:
+    process = multiprocessing.get_context("fork").Process(target=generate_load, args=(name,))
+    process.start()
+    os.setpgid(process.pid, process.pid)
+    try:
+        time.sleep(RAMP_SECONDS)
+        yield
+    finally:
+        os.killpg(process.pid, signal.SIGKILL)
+        process.join()
+
+
+# ---- measurements ----
+
+
+def run_paced(user: User) -> Result:
+    words = f"bench e2e --stream paced --shards 3 --rate {args.rate} --duration {args.seconds}s"
+    try:
+        output = user.cli(f"{words} --warmup 100", timeout=args.seconds + 8)
+    except (OSError, subprocess.TimeoutExpired) as e:
+        print(f"the paced user failed: {e}", file=sys.stderr)
+        return {"records_per_s": 0, "ack_p99_ms": float("nan"), "p99_ms": float("nan")}
+    return json.loads(output.splitlines()[-1])
+
+
+def measure() -> list[Result]:
+    with ThreadPoolExecutor() as pool:
+        return list(pool.map(run_paced, paced))
+
+
+def report(name: str, shared: Result, control: Result, load: str) -> bool:
+    """Prints a row, and returns whether it meets the goal."""
+    rate = shared["records_per_s"] / args.rate
+    cells, met = [name, f"{rate:.2f}"], rate >= 0.99
+    for p99 in "ack_p99_ms", "p99_ms":
+        cells += [f"{shared[p99] / base:.1f}" for base in (1, alone[p99], control[p99])]
+        met = met and shared[p99] <= 3 * max(alone[p99], control[p99])
+    print("|", " | ".join([*cells, "met" if met else "MISSED", load]), "|", flush=True)
+    return met
+
+
+def create_streams() -> list[str]:
+    """Returns the push consumers of the stream `old`."""
+    (args.work / "lines").write_bytes((b"x" * 10000 + b"\n") * 2000)
+    bob.cli("stream create limited --shards 3 --limits kinesis")
+    bob.cli("stream create unlimited --shards 3 --limits off")
+    bob.cli(f"bench put --stream table --shards {SHARDS} --records {args.records // 4}")
+    bob.cli("stream update table --cleanup compact --max-compaction-lag 1s")
+    bob.cli(f"bench put --stream old --shards {SHARDS} --records {args.records}")
+    c, arn = bob.connect_http(0), STREAM_ARN + "old"
+    replies = (
+        bob.call_aws(c, "RegisterStreamConsumer", StreamARN=arn, ConsumerName=f"c{i}")
+        for i in range(20)
+    )
+    return [json.load(reply)["Consumer"]["ConsumerARN"] for reply in replies]
+
+
+parser = argparse.ArgumentParser(prog="neighbors")
+parser.add_argument("sluice", help=argparse.SUPPRESS)
+parser.add_argument("work", type=Path, help=argparse.SUPPRESS)
+parser.add_argument("names", nargs="*", metavar="NEIGHBOR", help=", ".join(NEIGHBORS))
+parser.add_argument("--seconds", type=int, default=8, help="of each measurement")
+parser.add_argument("--rate", type=int, default=500, help="the paced user's records per second")
+parser.add_argument("--records", type=int, default=100000, help="of 1 KiB, in the backlog")
+args = parser.parse_intermixed_args()
+names = args.names or list(NEIGHBORS)
+if not set(names) <= set(NEIGHBORS):
+    parser.error(f"the neighbors are {', '.join(NEIGHBORS)}")
+
+admin, control_admin = (
+    User(parse_variables((args.work / f"{cluster}.endpoints").read_text()))
+    for cluster in ("shared", "control")
+)
+paced = [admin.add_user("ann"), control_admin.add_user("ann")]
+bob, capped = admin.add_user("bob"), admin.add_user("capped")
+if "over-quota" in names:
+    admin.cli("quota set --user capped --bytes-in 1MiB")
+consumers = create_streams()
+measure()  # warms up, and lets compaction finish
+
+print("| Neighbor | Rate | Put p99 (ms) | / alone | / control ", end="")
+print("| End-to-end p99 (ms) | / alone | / control | Goal | Load |")
+print("|---|" + "--:|" * 7 + "---|---|")
+alone, control_alone = measure()
+verdicts = [report("none", alone, control_alone, "")]
+for name in names:
+    metric = NEIGHBORS[name][2]
+    before = admin.sum_metric(metric)
+    with neighbor(name):
+        results = measure()
+        load = admin.sum_metric(metric) - before
+    verdicts.append(report(name, *results, f"{metric} +{load:,.0f}") and load > 0)
+    time.sleep(1)
+sys.exit(0 if all(verdicts) else 1)
