@@ -13,22 +13,22 @@
 #include "proto/base.h"
 #include "proto/util/err.h"
 #include "server/audit/audit_files.h"
+#include "server/audit/audit_limit.h"
 
 enum {
     AUDIT_SOON_MS = 100,
     AUDIT_RETRY_MS = 1000,
-    AUDIT_REFUSALS = 50,       /* lines for refusals in a second, whoever they are of */
-    AUDIT_OWN_REFUSALS = 50,   /* lines for those of one user, or of all without credentials; then one in AUDIT_OWN_MS */
-    AUDIT_OWN_MS = 10000,      /* so that one of them needs months to drive everything else out of a log of 1 GiB */
     AUDIT_WAITING_MAX = 1000,  /* records of refusals for which nobody waits */
     AUDIT_CHANGES_MAX = 10000, /* the same, of changes: those that other nodes passed on come while this log cannot be written, too */
     AUDIT_FLUSH_BYTES = 256 << 10
 };
 
 struct list { struct audit_record *first, **last; unsigned n; };
-/* Lines that somebody has had for refusals, less one for each AUDIT_OWN_MS up to since_ms. */
-struct allowance { uint64_t used, since_ms; };
-enum { AUDIT_ALLOWANCES = 256 }; /* of users, by a hash of their names: a few may share one */
+
+/* These rates keep a flood from pushing older lines out of the log. Callers without credentials
+ * count by their address, and together as one account. */
+static const struct audit_rate user_refusals = {50, 10000}, account_refusals = {500, 1000};
+static const struct audit_rate user_content = {1000, 10000}; /* lines after an event's first */
 
 struct audit {
     struct env *env;
@@ -43,8 +43,9 @@ struct audit {
     bool spare;                    /* audit_files_spare() */
     struct env_timer timer;
     uint64_t due_ms;               /* when it runs; 0: it does not */
-    uint64_t second_ms, refusals;  /* refusals of the present second */
-    struct allowance strangers, users[AUDIT_ALLOWANCES];
+    uint64_t summary_ms;           /* when `beyond` last got its line */
+    struct audit_limit users, accounts, content;
+    struct fair_pool refusals, events; /* the unwritten lines for which no reply waits */
     uint64_t beyond;               /* those that got no line and were not told yet */
     void (*close_done)(void *arg); /* closing: runs when all is written, or cannot be */
     void *close_arg;
@@ -197,6 +198,9 @@ static void flushed(struct env_job *job)
         if (r->done != NULL) {
             r->done(r->arg, status);
         }
+        if (r->pool != NULL && !a->closing) {
+            fair_pool_release(r->pool, r->share, 1);
+        }
         free(r);
     }
     if (status == 0 && !a->busy) {
@@ -207,6 +211,21 @@ static void flushed(struct env_job *job)
     }
 }
 
+/* A full disk's reserve is for the changes that free space, so other lines stay queued. Returns
+ * false if no reply waits. */
+static bool select_awaited(struct audit *a)
+{
+    const struct audit_record *awaited = a->waiting.first;
+    while (awaited != NULL && awaited->done == NULL) {
+        awaited = awaited->next;
+    }
+    for (unsigned n = awaited != NULL ? a->waiting.n : 0; n > 0; n--) {
+        struct audit_record *r = list_take(&a->waiting);
+        list_add(r->pool == NULL ? &a->writing : &a->waiting, r);
+    }
+    return awaited != NULL;
+}
+
 /* With nothing to write it asks whether there is room again. */
 static void flush(struct audit *a)
 {
@@ -214,7 +233,8 @@ static void flush(struct audit *a)
     if (a->busy) {
         return;
     }
-    while (a->waiting.first != NULL && bytes < AUDIT_FLUSH_BYTES) {
+    bool selected = a->trouble != 0 && select_awaited(a);
+    while (!selected && a->waiting.first != NULL && bytes < AUDIT_FLUSH_BYTES) {
         bytes += a->waiting.first->n;
         list_add(&a->writing, list_take(&a->waiting));
     }
@@ -230,9 +250,10 @@ static void tell_beyond(struct audit *a)
     if (a->beyond > 0 && a->waiting.n < AUDIT_WAITING_MAX) {
         char more[48];
         snprintf(more, sizeof more, ",\"count\":%" PRIu64, a->beyond);
-        const struct audit_event e = {.action = "sluice:CountRefusals", .outcome = AUDIT_DENIED, .reason = "so many more requests were refused, or failed, or are in the logs of other nodes alone"};
+        const struct audit_event e = {.action = "sluice:CountRefusals", .outcome = AUDIT_DENIED, .reason = "these events exceeded a limit, and have no line"};
         list_add(&a->waiting, audit_record_make(env_wall_ms(a->env), a->node, &e, more));
         a->beyond = 0;
+        a->summary_ms = env_now_ms(a->env);
     }
 }
 
@@ -240,7 +261,7 @@ static void timer_over(struct env_timer *t)
 {
     struct audit *a = container_of(t, struct audit, timer);
     a->due_ms = 0;
-    if (env_now_ms(a->env) - a->second_ms >= 1000) {
+    if (env_now_ms(a->env) - a->summary_ms >= 1000) {
         tell_beyond(a);
     }
     if (a->waiting.n > 0 || a->trouble != 0) {
@@ -251,32 +272,48 @@ static void timer_over(struct env_timer *t)
     }
 }
 
-static bool allowed(struct allowance *x, uint64_t now)
+static bool allow_refusal(struct audit *a, const struct audit_record *r)
 {
-    uint64_t back = (now - x->since_ms) / AUDIT_OWN_MS;
-    x->used -= min_u64(x->used, back);
-    x->since_ms += back * AUDIT_OWN_MS;
-    bool ok = x->used < AUDIT_OWN_REFUSALS;
-    x->used += ok;
-    return ok;
+    uint64_t now = env_now_ms(a->env), user = r->who + (r->outcome == AUDIT_UNAUTHENTICATED);
+    return audit_limit_allows(&a->users, user, user_refusals, now) &&
+           audit_limit_take(&a->accounts, audit_key_with(0, r->account), account_refusals, now) &&
+           audit_limit_take(&a->users, user, user_refusals, now);
 }
 
-/* A request that changed nothing gets a line of its own. */
-static bool admit(struct audit *a, const struct audit_record *r)
+/* Returns true if a line for which no reply waits is to be written, and counts it in its pool. */
+static bool admit(struct audit *a, struct audit_record *r)
 {
-    uint64_t now = env_now_ms(a->env);
-    if (now - a->second_ms >= 1000) {
-        tell_beyond(a);
-        a->second_ms = now;
-        a->refusals = 0;
+    bool refusal = r->outcome != AUDIT_DONE;
+    struct fair_pool *pool = refusal ? &a->refusals : &a->events;
+    struct tenant tenant = {.account = r->account, .user = r->user[0] != '\0' ? r->user : NULL};
+    if (r->outcome == AUDIT_UNAUTHENTICATED) {
+        tenant = (struct tenant){.account = "", .user = "(unauthenticated)"};
     }
-    if (a->waiting.n >= AUDIT_WAITING_MAX) {
+    if (!fair_pool_admits(pool, &tenant, 1) || (refusal && !allow_refusal(a, r))) {
+        pool->refusals++;
         return false;
     }
-    if (r->outcome == AUDIT_UNAUTHENTICATED) {
-        return allowed(&a->strangers, now);
+    r->pool = pool;
+    r->share = fair_pool_take(pool, &tenant, 1);
+    return true;
+}
+
+/* Queues an event's lines, as far as its caller may add them. A reply waits for the last one. */
+static void queue_lines(struct audit *a, struct audit_record *r)
+{
+    struct audit_record *rest = r->next;
+    list_add(&a->waiting, r);
+    while (rest != NULL && (r->done != NULL || r->outcome == AUDIT_DONE) &&
+           audit_limit_take(&a->content, r->who, user_content, env_now_ms(a->env)) &&
+           (r->done != NULL || admit(a, rest))) {
+        rest->done = r->done;
+        rest->arg = r->arg;
+        r->done = NULL;
+        r = rest;
+        rest = r->next;
+        list_add(&a->waiting, r);
     }
-    return a->refusals < AUDIT_REFUSALS && allowed(&a->users[r->who % AUDIT_ALLOWANCES], now) && ++a->refusals > 0;
+    audit_record_free(rest);
 }
 
 static void pass_over(struct audit *a, uint64_t n)
@@ -292,13 +329,14 @@ void audit_take(struct audit *a, struct audit_record *r)
     a->stats.events++;
     a->stats.denied += r->outcome == AUDIT_DENIED;
     a->stats.unauthenticated += r->outcome == AUDIT_UNAUTHENTICATED;
-    if (r->done == NULL && (r->outcome != AUDIT_DONE ? !admit(a, r) : a->waiting.n >= AUDIT_CHANGES_MAX)) {
-        free(r);
+    if (r->done == NULL && !admit(a, r)) {
+        audit_record_free(r);
         pass_over(a, 1);
         return;
     }
-    list_add(&a->waiting, r);
-    if (r->done != NULL) {
+    bool awaited = r->done != NULL;
+    queue_lines(a, r);
+    if (awaited) {
         flush(a);
     } else {
         arm(a, AUDIT_SOON_MS);
@@ -307,7 +345,7 @@ void audit_take(struct audit *a, struct audit_record *r)
 
 void audit_add(struct audit *a, const struct audit_count *c)
 {
-    uint64_t n = c->denied + c->unauthenticated + c->failed;
+    uint64_t n = c->denied + c->unauthenticated + c->failed + c->sign_ins;
     a->stats.events += n;
     a->stats.denied += c->denied;
     a->stats.unauthenticated += c->unauthenticated;
@@ -352,6 +390,8 @@ int audit_open(struct audit **out, const struct audit_options *o, char err[256])
     *a = (struct audit){.env = o->env, .log = o->log, .node = o->node, .files = files, .spare = audit_files_spare(files), .stats = {.bytes = audit_files_bytes(files)}};
     list_init(&a->waiting);
     list_init(&a->writing);
+    fair_pool_init(&a->refusals, o->pools, "audit_refusals", AUDIT_WAITING_MAX);
+    fair_pool_init(&a->events, o->pools, "audit_events", AUDIT_CHANGES_MAX);
     if (env_timer_init(a->env, &a->timer, timer_over) != 0) {
         snprintf(err, 256, "cannot create a timer for the audit log");
         audit_files_close(files);
@@ -366,6 +406,11 @@ void audit_close(struct audit *a, void (*done)(void *arg), void *arg)
 {
     tell_beyond(a);
     a->closing = true;
+    fair_pool_deinit(&a->refusals);
+    fair_pool_deinit(&a->events);
+    audit_limit_deinit(&a->users);
+    audit_limit_deinit(&a->accounts);
+    audit_limit_deinit(&a->content);
     a->close_done = done;
     a->close_arg = arg;
     env_timer_close(&a->timer);

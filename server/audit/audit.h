@@ -25,10 +25,12 @@ struct audit_event {
     const struct caller *caller;     /* may be NULL: the node itself */
     enum audit_outcome outcome;
     const char *reason;              /* may be NULL. Never a secret */
+    const char *content;             /* SQL or a policy (audit_content.h); may be NULL */
 };
 
 struct audit;
-struct audit_options { struct env *env; const struct log *log; const char *folder; uint32_t node; uint64_t bytes_max; /* of all files: the oldest go */ };
+struct audit_options { struct env *env; const struct log *log; const char *folder; uint32_t node; uint64_t bytes_max; /* of all files: the oldest go */
+                       struct fair_pools *pools; /* reports its queues; may be NULL */ };
 /* Blocks (before the node serves). 0, -errno, or SLUICE_E_INVALID with the reason. */
 int audit_open(struct audit **out, const struct audit_options *o, char err[256]);
 /* What was written before is flushed; done may run within the call. */
@@ -38,15 +40,16 @@ bool audit_usable(const struct audit *a, char why[ERR_MAX]);
 /* Then: the disk is full, but there is still room for the lines of changes that free some. */
 bool audit_usable_to_free(const struct audit *a);
 /* Copies the event. done runs in a later turn, when the line is on disk (status 0) or cannot be written now (-errno): then it is kept, and written as soon as it can be. done NULL: nobody waits, the
- * line is written within 0.1 s; and if the event is not AUDIT_DONE it may be only counted, and one line tells how many there were: each user has 50 such lines and then one in 10 seconds, all of them together 50 a second.
- * Those who have no credentials share 50 and then one in 10 seconds, with reasons of 256 bytes at most. So nobody drives older lines out within less than months. */
+ * line is written within 0.1 s; and if the event is not AUDIT_DONE it may be only counted, and one line tells how many there were.
+ * README.md has the limits. */
 void audit_write(struct audit *a, const struct audit_event *e, void (*done)(void *arg, int status), void *arg);
-/* The same in two steps, for other lanes: the record is made there, and taken on lane 0. free() drops one that was not taken. */
+/* The same in two steps, for other lanes: the record is made there, and taken on lane 0. Long content makes it a list of records. */
 struct audit_record;
 struct audit_record *audit_record_make(uint64_t wall_ms, uint32_t node, const struct audit_event *e, const char *more); /* more: further members of the JSON object, ",\"count\":3", or NULL */
+void audit_record_free(struct audit_record *r);
 void audit_take(struct audit *a, struct audit_record *r);
 /* So many were refused elsewhere, and are only to be counted. */
-struct audit_count { uint64_t denied, unauthenticated, failed; };
+struct audit_count { uint64_t denied, unauthenticated, failed, sign_ins; };
 void audit_add(struct audit *a, const struct audit_count *c);
 
 /* suppressed: events without a line of their own; failures: writes that failed; bytes: of all files. */

@@ -5,6 +5,7 @@
 #define SLUICE_AUDIT_FILES_H
 
 #include "proto/audit_line.h"
+#include "proto/util/fair_pool.h"
 #include "server/audit/audit.h"
 
 /* An event as the members of its line: all but the number and the tail. */
@@ -13,7 +14,10 @@ struct audit_record {
     void (*done)(void *arg, int status); /* may be NULL */
     void *arg;
     enum audit_outcome outcome;
-    uint32_t who;      /* a hash of the caller's account and name */
+    uint64_t who;      /* audit_key_of() */
+    char account[TENANT_ACCOUNT_SIZE], user[TENANT_USER_SIZE]; /* "" unless the caller is a user */
+    struct fair_pool *pool; /* that counts it; NULL if a reply waited for it */
+    struct fair_share *share;
     size_t n;
     char text[];
 };

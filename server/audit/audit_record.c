@@ -3,14 +3,15 @@
 #include <stdio.h>
 
 #include "proto/base.h"
-#include "proto/crc32c.h"
 #include "proto/utf8.h"
 #include "proto/util/calendar.h"
 #include "proto/util/json_escape.h"
 #include "proto/util/strbuf.h"
 #include "server/audit/audit_files.h"
+#include "server/audit/audit_limit.h"
 
 enum { ACTION_MAX = 128, RESOURCE_MAX = 2048, DETAIL_MAX = 512, REASON_MAX = 2048, SHORT_MAX = 256 }; /* bytes as they stand in the line */
+enum { CONTENT_LINE_MAX = 4096, CONTENT_MAX = 128 << 10 };
 _Static_assert(ACTION_MAX + RESOURCE_MAX + DETAIL_MAX + REASON_MAX + 6 * SHORT_MAX + 1024 <= AUDIT_TEXT_MAX, "an event with the longest texts fits");
 
 /* One character as it stands in a JSON string; returns how many bytes of s it was. */
@@ -68,9 +69,59 @@ static void add_caller(struct strbuf *t, const struct caller *c, uint32_t node)
     strbuf_printf(t, "}");
 }
 
-static uint32_t hash_of(const struct caller *c)
+/* Adds as much of the content from `offset` on as fits. Returns the offset of the rest. */
+static size_t add_content(struct strbuf *t, const char *content, size_t offset, size_t max)
 {
-    return c != NULL ? crc32c(crc32c(0, c->account, strlen(c->account)), c->user, strlen(c->user)) : 0;
+    strbuf_printf(t, ",\"content_bytes\":%zu,\"content_offset\":%zu,\"content\":\"",
+                  strlen(content), offset);
+    size_t end = min_u64(t->len + max, t->cap - 2);
+    while (content[offset] != '\0') {
+        char c[8];
+        size_t n = character(content + offset, c);
+        if (t->len + strlen(c) > end) {
+            break;
+        }
+        strbuf_puts(t, c);
+        offset += n;
+    }
+    strbuf_putc(t, '"');
+    return offset;
+}
+
+static struct audit_record *new_record(const struct audit_event *e, const struct strbuf *t)
+{
+    sluice_assert(t->dropped == 0);
+    struct audit_record *r = xmalloc(sizeof *r + t->len);
+    *r = (struct audit_record){.outcome = e->outcome, .who = audit_key_of(e->caller), .n = t->len};
+    if (e->caller != NULL && e->caller->kind == CALLER_USER) {
+        snprintf(r->account, sizeof r->account, "%s", e->caller->account);
+        snprintf(r->user, sizeof r->user, "%s", e->caller->user);
+    }
+    memcpy(r->text, t->data, t->len);
+    return r;
+}
+
+/* Each line repeats the members in `t`, so that a search finds complete events. */
+static struct audit_record *split_content(const struct audit_event *e, struct strbuf *t)
+{
+    struct audit_record *first = NULL, **last = &first;
+    size_t members = t->len, offset = 0;
+    bool denied = e->outcome == AUDIT_DENIED;
+    do {
+        strbuf_truncate(t, members);
+        offset = add_content(t, e->content, offset, denied ? DETAIL_MAX : CONTENT_LINE_MAX);
+        *last = new_record(e, t);
+        last = &(*last)->next;
+    } while (!denied && e->content[offset] != '\0' && offset < CONTENT_MAX);
+    return first;
+}
+
+void audit_record_free(struct audit_record *r)
+{
+    for (struct audit_record *next; r != NULL; r = next) {
+        next = r->next;
+        free(r);
+    }
 }
 
 struct audit_record *audit_record_make(uint64_t wall_ms, uint32_t node, const struct audit_event *e, const char *more)
@@ -86,9 +137,5 @@ struct audit_record *audit_record_make(uint64_t wall_ms, uint32_t node, const st
     add_caller(&t, e->caller, node);
     add_string(&t, ",", "reason", e->reason, e->outcome == AUDIT_UNAUTHENTICATED ? SHORT_MAX : REASON_MAX); /* anybody can bring that about */
     strbuf_printf(&t, "%s", more != NULL ? more : "");
-    sluice_assert(t.dropped == 0);
-    struct audit_record *r = xmalloc(sizeof *r + t.len);
-    *r = (struct audit_record){.outcome = e->outcome, .who = hash_of(e->caller), .n = t.len};
-    memcpy(r->text, buffer, t.len);
-    return r;
+    return e->content != NULL ? split_content(e, &t) : new_record(e, &t);
 }

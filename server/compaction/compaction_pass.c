@@ -52,7 +52,11 @@ void compaction_pass_free(struct compactor *c)
         compaction_writer_deinit(c);
         free(c->pass);
         c->pass = NULL;
-        c->lane->compaction->has_pass = false;
+        c->lane->compaction->passes.used = 0;
+        struct fair_entry *next = fair_queue_find(&c->lane->compaction->waiting, NULL, NULL);
+        if (next != NULL) {
+            compactor_next(container_of(next, struct compactor, turn), compaction_pass_start);
+        }
     }
 }
 
@@ -292,7 +296,7 @@ static bool has_key_of_source(const struct compactor_view *v)
 static void start_generation(struct compactor *c, const struct compactor_view *v)
 {
     struct compaction_pass *pass = c->pass = xcalloc(1, sizeof *pass);
-    c->lane->compaction->has_pass = true;
+    c->lane->compaction->passes.used = 1;
     bool has_v2 = c->level >= FEATURE_LEVEL_COMPACTION_V2 || c->manifest.version == COPY_V2;
     pass->manifest.version = has_v2 ? COPY_V2 : COPY_V1;
     pass->manifest.partitions = xcalloc(c->n_goals, sizeof *pass->manifest.partitions);
@@ -304,13 +308,30 @@ static void start_generation(struct compactor *c, const struct compactor_view *v
     compaction_write_leading_batch(c, v, pass->manifest.version, start_partition);
 }
 
+/* Returns true if the pass may start. Accounts take turns, and so do the streams of each. */
+static bool take_turn(struct compactor *c, const struct compactor_view *v)
+{
+    struct lane_compaction *all = c->lane->compaction;
+    if (c->turn.group == NULL) {
+        const struct tenant stream = shard_tenant(v->shard);
+        all->passes.refusals += all->passes.used > 0 || all->waiting.n > 0;
+        fair_queue_push(&all->waiting, &c->turn, &stream);
+    }
+    if (all->passes.used > 0 || fair_queue_find(&all->waiting, NULL, NULL) != &c->turn) {
+        return false;
+    }
+    fair_queue_remove(&all->waiting, &c->turn);
+    return true;
+}
+
 void compaction_pass_start(struct compactor *c, const struct compactor_view *v)
 {
     if (compactor_has_old_settings(c, v->source)) {
         compactor_next(c, compaction_review);
     } else if (!has_key_of_source(v)) {
+        fair_queue_remove(&c->lane->compaction->waiting, &c->turn);
         compactor_retry(c, "encrypt the copy with the stream's key", SLUICE_E_NOT_ACTIVE);
-    } else if (c->lane->compaction->has_pass) {
+    } else if (!take_turn(c, v)) {
         compactor_wait(c, compaction_pass_start, QUEUED_MS);
     } else {
         start_generation(c, v);

@@ -32,6 +32,7 @@ static bool still_leads(const struct compactor *c, struct compactor_view *v)
 
 static void free_compactor(struct compactor *c)
 {
+    fair_queue_remove(&c->lane->compaction->waiting, &c->turn);
     compaction_abort_trims(c);
     compaction_pass_free(c);
     compaction_writer_deinit(c);
@@ -76,6 +77,9 @@ static void run_step(struct env_timer *timer)
 
 void compactor_wait(struct compactor *c, compactor_step step, uint64_t delay_ms)
 {
+    if (step != compaction_pass_start) {
+        fair_queue_remove(&c->lane->compaction->waiting, &c->turn);
+    }
     c->step = step;
     c->retries = 0;
     c->idle = false;
@@ -152,6 +156,7 @@ struct compactor *compactor_for(struct shard *s)
     }
     if (l->compaction == NULL) {
         l->compaction = xcalloc(1, sizeof *l->compaction);
+        fair_pool_init(&l->compaction->passes, &l->pools, "compaction_passes", 1);
     }
     struct compactor *c = id_table_get(&l->compaction->by_group, s->group_id);
     if (c != NULL && c->term == s->term) {
@@ -210,6 +215,7 @@ void compaction_close(struct lane *l)
         free_compactor(c);
     }
     id_table_deinit(&l->compaction->by_group);
+    fair_pool_deinit(&l->compaction->passes);
     free(l->compaction);
     l->compaction = NULL;
 }

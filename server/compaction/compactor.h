@@ -5,6 +5,8 @@
 
 struct lane;
 
+enum { LIVE_QUERIES_MAX = 4104 }; /* reads of compacted copies that run or wait, per lane */
+
 /* Starts and stops compactors, and updates their gauges. Call it every second. */
 void compaction_tick(struct lane *l);
 /* Stops all compactors. */

@@ -141,12 +141,14 @@ struct compactor {
     unsigned retries; /* of the step, since it last succeeded */
     int code;         /* of the last failure; 0 after a complete review or pass */
     char error[ERR_MAX];
+    struct fair_entry turn; /* queued only while `step` is compaction_pass_start() */
 };
 
 struct lane_compaction {
     LIST_HEAD(, compactor) compactors;
     struct id_table by_group;
-    bool has_pass; /* one at a time, to limit memory */
+    struct fair_pool passes; /* one at a time, to limit memory */
+    struct fair_queue waiting;
 };
 
 static inline struct compactor *compactor_of(struct partition_link *link)

@@ -4,12 +4,12 @@
  * source is trimmed, so the copy then covers all that compaction has taken from the log (K14). */
 #include "server/compaction/live_query.h"
 
+#include "server/lane/lane_pools.h"
 #include "server/partition/copy_read.h"
 #include "server/shard/shard.h"
 
 enum {
     RUNNING_MAX = 8, /* per lane; each holds one reply of the copy and one of its own */
-    QUEUED_MAX = 4096,
     QUEUE_WAIT_MS = 10000,
     RESTARTS_MAX = 8, /* because a pass has replaced the generation */
     SCAN_READ_BYTES = 256 << 10,
@@ -17,7 +17,8 @@ enum {
 };
 
 struct live_query {
-    STAILQ_ENTRY(live_query) queued;
+    struct fair_entry queued;
+    struct fair_share *share;
     struct shard *shard;
     struct live_request request;
     struct live_result result;
@@ -33,8 +34,8 @@ struct live_query {
 };
 
 struct live_queue {
-    STAILQ_HEAD(, live_query) waiting;
-    unsigned n_running, n_waiting;
+    struct fair_queue waiting;
+    unsigned n_running;
 };
 
 static void begin_query(struct lane *l, void *arg);
@@ -75,10 +76,9 @@ bool live_query_reports_orphans(const struct shard *s)
 static void release_slot(struct lane *l)
 {
     struct live_queue *queue = l->live_queue;
-    struct live_query *next = STAILQ_FIRST(&queue->waiting);
-    if (next != NULL) {
-        STAILQ_REMOVE_HEAD(&queue->waiting, queued);
-        queue->n_waiting--;
+    if (queue->waiting.n > 0) {
+        struct live_query *next =
+            container_of(fair_queue_pop(&queue->waiting), struct live_query, queued);
         next->running = true;
         lane_run(l, begin_query, next);
     } else if (--queue->n_running == 0) {
@@ -91,6 +91,7 @@ static void end_query(struct live_query *q, int code, const char *err)
 {
     struct shard *s = q->shard;
     if (q->running) {
+        fair_pool_release(&s->lane->live_queries, q->share, 1);
         release_slot(s->lane);
     }
     q->result.code = code;
@@ -389,7 +390,7 @@ static void begin_query(struct lane *l, void *arg)
 {
     struct live_query *q = arg;
     const struct map_shard *m = find_current_shard(q->shard);
-    bool overdue = !q->running || env_now_ms(l->env) - q->began_ms > QUEUE_WAIT_MS;
+    bool overdue = env_now_ms(l->env) - q->began_ms > QUEUE_WAIT_MS;
     bool known = m != NULL && m->has_base;
     if (handle_error(q, overdue ? SLUICE_E_BUSY : known ? 0 : SLUICE_E_NOT_READY) || !known) {
         return;
@@ -403,25 +404,35 @@ static void begin_query(struct lane *l, void *arg)
     locate_start(q);
 }
 
+static void refuse_query(struct lane *l, void *arg)
+{
+    l->live_queries.refusals++;
+    end_query(arg, SLUICE_E_BUSY, "the caller's share of the pool compacted_reads is in use");
+}
+
 void live_query_start(struct shard *s, const struct live_request *request)
 {
+    static const struct caller node = {.kind = CALLER_NODE};
+    const struct caller *caller = request->caller != NULL ? request->caller : &node;
     struct lane *l = s->lane;
+    struct live_query *q = xmalloc(sizeof *q);
+    *q = (struct live_query){.shard = s, .request = *request, .began_ms = env_now_ms(l->env)};
+    shard_pin(s);
+    if (!lane_pool_admits(l, &l->live_queries, caller, 1)) {
+        lane_run(l, refuse_query, q);
+        return;
+    }
+    struct tenant tenant = tenant_of_caller(caller);
+    q->share = fair_pool_take(&l->live_queries, &tenant, 1);
     if (l->live_queue == NULL) {
         l->live_queue = xcalloc(1, sizeof *l->live_queue);
-        STAILQ_INIT(&l->live_queue->waiting);
     }
-    struct live_queue *queue = l->live_queue;
-    struct live_query *q = xmalloc(sizeof *q);
-    *q = (struct live_query){.shard = s,
-                             .request = *request,
-                             .began_ms = env_now_ms(l->env),
-                             .running = queue->n_running < RUNNING_MAX};
-    shard_pin(s);
-    queue->n_running += q->running;
-    if (q->running || queue->n_waiting == QUEUED_MAX) {
+    q->running = l->live_queue->n_running < RUNNING_MAX;
+    if (q->running) {
+        l->live_queue->n_running++;
         lane_run(l, begin_query, q);
     } else {
-        STAILQ_INSERT_TAIL(&queue->waiting, q, queued);
-        queue->n_waiting++;
+        tenant = tenant.user != NULL ? tenant : shard_tenant(s);
+        fair_queue_push(&l->live_queue->waiting, &q->queued, &tenant);
     }
 }

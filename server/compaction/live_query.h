@@ -5,6 +5,7 @@
 
 #include "server/compaction/live_batches.h"
 
+struct caller;
 struct shard;
 
 enum live_goal {
@@ -37,6 +38,7 @@ struct live_request {
     bool counts_orphans;
     void (*done)(struct shard *s, const struct live_request *request, struct live_result *result);
     void *user;
+    const struct caller *caller; /* whose share and turn it uses; NULL: the node's own query */
 };
 
 /* Returns true if the shard's stream has a copy, or if this node's map cannot exclude that. */

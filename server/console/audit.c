@@ -84,6 +84,7 @@ static void redact_line(const struct audit_scan *l, json_t *line)
     const char *arn = json_string_value(json_object_get(line, "resource")),
                *outcome = json_string_value(json_object_get(line, "outcome"));
     char account[13] = "", stream[RIGHTS_ARN_MAX], hidden[RIGHTS_ARN_MAX];
+    json_object_del(line, "content"); /* SQL and policies name streams */
     int at = arn != NULL ? parse_stream_arn(arn, account, stream) : 0;
     if (at > 0) {
         Sluice__StreamDescribe m = SLUICE__STREAM_DESCRIBE__INIT;

@@ -14,6 +14,7 @@
 #include "server/console/credentials.h"
 #include "server/console/sign_in_limit.h"
 #include "server/lane/lane_pools.h"
+#include "server/lane/lane_audit.h"
 #include "server/native/connection.h"
 #include "server/settings.h"
 #include "server/work/work.h"
@@ -182,10 +183,13 @@ static int identify_caller(struct console *c, const struct http_request *r, stru
         out->secure = from.secure;
         return 0;
     }
-    if (http_header(r, "authorization") != NULL) {
-        return authenticate_basic(c, r, out);
+    int code = http_header(r, "authorization") != NULL ? authenticate_basic(c, r, out)
+               : authenticate_certificate(c, r, out)   ? 0
+                                                       : SLUICE_E_UNAUTHENTICATED;
+    if (code == 0) {
+        lane_audit_connect(c->lane, out, "console");
     }
-    return authenticate_certificate(c, r, out) ? 0 : SLUICE_E_UNAUTHENTICATED;
+    return code;
 }
 
 bool session_authenticate(struct console_call *k)
@@ -310,6 +314,7 @@ static void sign_in(struct console_call *k)
     cookie_name(c, name);
     snprintf(cookie, sizeof cookie, "%s=%s; Path=/; HttpOnly; SameSite=Strict%s", name, s->token,
              k->http->tls ? "; Secure" : "");
+    lane_audit_sign_in(c->lane, &caller, "console, access key");
     console_reply_cookie(k, describe_session(c, &caller), cookie);
 }
 

@@ -11,6 +11,7 @@
 #include "proto/unpack.h"
 #include "server/audit/audit.h"
 #include "proto/aws_partition.h"
+#include "server/audit/audit_content.h"
 #include "server/control/controller_impl.h"
 #include "server/tiering/control/store_control.h"
 
@@ -76,7 +77,9 @@ void call_deliver(const struct call *call, uint8_t kind, const void *message, si
         size_t n = strlen(reason);
         snprintf(reason + n, sizeof reason - n, "%s: %s", sluice_error_name(code), e->message);
     }
-    const struct audit_event event = {.action = call->asked.action, .resource = call->asked.resource, .detail = call->asked.detail, .caller = &call->caller, .outcome = outcome, .reason = reason};
+    char *content = audit_content_of_packed(call->kind, call->message, call->len);
+    const struct audit_event event = {.action = call->asked.action, .resource = call->asked.resource, .detail = call->asked.detail, .caller = &call->caller, .outcome = outcome, .reason = reason,
+                                      .content = content};
     if (!call->was_forwarded && (outcome == AUDIT_DONE || sluice_error_outcome(code) == SLUICE_UNKNOWN)) {
         struct answer *a = xmalloc(sizeof *a);
         *a = (struct answer){.reply = call->reply, .arg = call->arg, .frame = frame, .len = frame_len};
@@ -85,5 +88,6 @@ void call_deliver(const struct call *call, uint8_t kind, const void *message, si
         audit_write(audit, &event, NULL, NULL);
         call->reply(call->arg, frame, frame_len);
     }
+    free(content);
     sluice__error__free_unpacked(e, NULL);
 }

@@ -7,6 +7,7 @@
 #include "server/kafka/connection.h"
 #include "server/kafka/handlers.h"
 #include "server/kafka/scram_cache.h"
+#include "server/lane/lane_audit.h"
 #include "storage/tls/env_tls_conn.h"
 
 enum { NONCE_BYTES = 16 };
@@ -66,6 +67,7 @@ void kafka_accept_caller(struct kafka_connection *c, const struct caller *caller
     caller_comes_from(&c->caller, c->peer);
     memcpy(c->account, caller->kind == CALLER_USER ? caller->account : l->settings.account,
            sizeof c->account);
+    lane_audit_connect(l, &c->caller, "kafka");
     c->shards = front_client_open_for_lane(l, &c->caller, c->account);
     kafka_sasl_free(c);
 }

@@ -11,10 +11,12 @@
 #include "raft/group.h"
 #include "server/access/rights.h"
 #include "server/audit/audit.h"
+#include "server/audit/audit_limit.h"
 #include "server/lane/fetch_room.h"
 #include "server/lane/lane_metrics.h"
 #include "server/lane/meters.h"
 #include "server/lane/node_shared.h"
+#include "server/lane/read_pacer.h"
 #include "server/lane/routes.h"
 #include "server/lane/usage_counts.h"
 #include "server/log.h"
@@ -124,10 +126,13 @@ struct lane {
     struct lane_past *past;        /* replicas whose data was here and may not be created anew */
     bool gaps;                     /* the journal has lost whole blocks: replicas may have been here that it does not know */
     uint64_t new_groups;           /* with gaps: groups from this id on were made after this node came back; 0: not known yet */
-    struct log_limit limit_clock, limit_protocol, limit_refused, limit_tls, limit_rewound, limit_audit, limit_strangers;
+    struct log_limit limit_clock, limit_protocol, limit_refused, limit_tls, limit_rewound;
     struct audit_count not_audited; /* events that are only counted (lane_audit.c) */
     struct settings settings;      /* the node's, with the cluster's values (node_config.h) */
     struct fair_pools pools;       /* the resources that users share (lane_pools.h) */
+    struct read_pacer read_pacer;
+    struct fair_pool live_queries; /* running or in live_queue */
+    struct audit_limit audit_rates, audit_connects; /* lane_audit.c */
     struct admission *admission;   /* limits on connections (admission.h) */
     struct intake *intake;         /* limits on their requests (intake.h) */
     struct fair_pool job_gathers;  /* lane 0: status requests in flight (job_gather.h) */
@@ -145,7 +150,7 @@ bool lane_clock_look(struct lane *l);
 bool lane_clock_ahead(struct lane *l);
 /* It has not stepped for a while; one that did may do it again. */
 bool lane_clock_steady(const struct lane *l);
-/* Writes the event to the node's audit log, from any lane: it is copied. What changed nothing is bounded: beyond 50 in a second it is counted. */
+/* Writes the event to the node's audit log, from any lane: it is copied. What changed nothing is bounded: beyond 50 of a caller in a second it is counted. */
 void lane_audit(struct lane *l, const struct audit_event *e);
 void lane_audit_tick(struct lane *l); /* every second, and at the end: what was only counted is told */
 /* Returns the lane's current policies and map, valid in this turn. */

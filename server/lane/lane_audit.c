@@ -5,14 +5,15 @@
 
 #include "proto/base.h"
 
-enum { LANE_AUDIT_PER_S = 50 }; /* as many as the log takes from all lanes */
+static const struct audit_rate refusal_rate = {50, 20}, sign_in_rate = {1000, 1000}; /* per user */
+static const struct audit_rate connect_rate = {1, 3600000};
 
 static void take(struct lane *zero, void *arg)
 {
     if (zero->node->audit != NULL) {
         audit_take(zero->node->audit, arg);
     } else {
-        free(arg);
+        audit_record_free(arg);
     }
 }
 
@@ -26,8 +27,8 @@ static void count(struct lane *zero, void *arg)
 
 void lane_audit(struct lane *l, const struct audit_event *e)
 {
-    struct log_limit *limit = e->outcome == AUDIT_UNAUTHENTICATED ? &l->limit_strangers : &l->limit_audit;
-    if (e->outcome != AUDIT_DONE && !log_limit_ok(limit, env_now_ms(l->env), LANE_AUDIT_PER_S, 1000)) {
+    if (e->outcome != AUDIT_DONE && !audit_limit_take(&l->audit_rates, audit_key_of(e->caller),
+                                                      refusal_rate, env_now_ms(l->env))) {
         l->not_audited.denied += e->outcome == AUDIT_DENIED;
         l->not_audited.unauthenticated += e->outcome == AUDIT_UNAUTHENTICATED;
         l->not_audited.failed += e->outcome == AUDIT_FAILED;
@@ -39,7 +40,7 @@ void lane_audit(struct lane *l, const struct audit_event *e)
 void lane_audit_tick(struct lane *l)
 {
     const struct audit_count *c = &l->not_audited;
-    if (c->denied + c->unauthenticated + c->failed > 0) {
+    if (c->denied + c->unauthenticated + c->failed + c->sign_ins > 0) {
         struct audit_count *sent = xmalloc(sizeof *sent);
         *sent = *c;
         l->not_audited = (struct audit_count){0};
@@ -47,21 +48,39 @@ void lane_audit_tick(struct lane *l)
     }
 }
 
-static void record_sign_in(struct lane *l, const char *action, const struct caller *caller,
+/* Returns false if the user has signed in too often, so that the event is only counted. */
+static bool record_sign_in(struct lane *l, const char *action, const struct caller *caller,
                            const char *method)
 {
-    if (caller->kind == CALLER_USER) {
-        lane_audit(l, &(struct audit_event){
-                          .action = action, .resource = "*", .detail = method, .caller = caller});
+    uint64_t key = audit_key_with(audit_key_of(caller), action);
+    if (!audit_limit_take(&l->audit_rates, key, sign_in_rate, env_now_ms(l->env))) {
+        l->not_audited.sign_ins++;
+        return false;
     }
+    lane_audit(l, &(struct audit_event){
+                      .action = action, .resource = "*", .detail = method, .caller = caller});
+    return true;
 }
 
 void lane_audit_sign_in(struct lane *l, const struct caller *caller, const char *method)
 {
-    record_sign_in(l, "sluice:SignIn", caller, method);
+    if (caller->kind == CALLER_USER) {
+        record_sign_in(l, "sluice:SignIn", caller, method);
+    }
 }
 
 void lane_audit_connect(struct lane *l, const struct caller *caller, const char *method)
 {
-    record_sign_in(l, "sluice:Connect", caller, method);
+    if (caller->kind != CALLER_USER) {
+        return;
+    }
+    const char *parts[] = {caller->access_key, caller->session.name, caller->source, method};
+    uint64_t key = audit_key_of(caller), now_ms = env_now_ms(l->env);
+    for (size_t i = 0; i < ARRAY_LEN(parts); i++) {
+        key = audit_key_with(key, parts[i]);
+    }
+    if (audit_limit_allows(&l->audit_connects, key, connect_rate, now_ms) &&
+        record_sign_in(l, "sluice:Connect", caller, method)) {
+        audit_limit_take(&l->audit_connects, key, connect_rate, now_ms);
+    }
 }

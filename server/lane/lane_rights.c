@@ -4,6 +4,7 @@
 #include "proto/error.h"
 #include "proto/message.h"
 #include "proto/util/err.h"
+#include "server/audit/audit_content.h"
 #include "server/lane/lane.h"
 
 struct rights lane_rights(const struct lane *l)
@@ -29,11 +30,14 @@ int lane_authorize_message(struct lane *l, const struct caller *caller, uint8_t 
     int code = rights_message(&rights, caller, kind, packed, n, &asked, err);
     free(packed);
     if (code == SLUICE_E_DENIED) {
+        char *content = audit_content_of(kind, m);
         lane_audit(l, &(struct audit_event){.action = asked.action,
                                             .resource = asked.resource,
                                             .caller = caller,
                                             .outcome = AUDIT_DENIED,
-                                            .reason = err});
+                                            .reason = err,
+                                            .content = content});
+        free(content);
     }
     return code;
 }

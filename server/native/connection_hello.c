@@ -16,6 +16,7 @@
 #include "server/control/formation/formation.h"
 #include "server/control/peer_client.h"
 #include "server/keys/seal.h"
+#include "server/lane/lane_audit.h"
 #include "server/lane/stall.h"
 #include "server/native/connection.h"
 #include "server/state/controller_entry.h"
@@ -314,6 +315,8 @@ static int identify(struct connection *c, const Sluice__Hello *m, char why[ERR_M
         struct caller nobody = c->caller;
         access_key_named(l->access, m->access_key, strlen(m->access_key), nobody.access_key);
         lane_audit(l, &(struct audit_event){.action = "sluice:Connect", .resource = "*", .caller = &nobody, .outcome = AUDIT_UNAUTHENTICATED, .reason = why});
+    } else if (code == 0 && c->caller.ticket_until_ms == 0) {
+        lane_audit_connect(l, &c->caller, "native");
     }
     return code;
 }

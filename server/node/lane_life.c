@@ -43,7 +43,9 @@ struct lane *lane_make(struct node *n, unsigned number)
     if (number == 0) {
         fair_pool_init(&l->job_gathers, &l->pools, "job_status_requests", JOB_GATHERS_MAX);
     }
-    fetch_room_init(&l->fetch_room, lane_memory(l, MEMORY_FETCHES));
+    fetch_room_init(&l->fetch_room, &l->pools, lane_memory(l, MEMORY_FETCHES));
+    fair_pool_init(&l->read_pacer.window, &l->pools, "backlog_reads", READ_WINDOW_MAX);
+    fair_pool_init(&l->live_queries, &l->pools, "compacted_reads", LIVE_QUERIES_MAX);
     return l;
 }
 
@@ -53,7 +55,11 @@ void lane_free(struct lane *l)
     intake_close(l);
     routes_deinit(&l->routes);
     free(l->leaders);
+    audit_limit_deinit(&l->audit_rates);
+    audit_limit_deinit(&l->audit_connects);
     fetch_room_deinit(&l->fetch_room);
+    fair_pool_deinit(&l->read_pacer.window);
+    fair_pool_deinit(&l->live_queries);
     sluice_assert(l->subscriptions.n == 0);
     id_table_deinit(&l->subscriptions);
     id_table_deinit(&l->by_group);
@@ -290,6 +296,7 @@ static void tick(struct env_timer *t)
     }
     if (l->ticks % (LANE_CONNECTIONS_MS / LANE_TICK_MS) == 0) {
         shard_batches_tick(l);
+        read_pacer_tick(l);
         compaction_tick(l);
         connections_tick(l);
         unlink_removed_nodes(l);

@@ -113,7 +113,8 @@ static int start_audit(struct node *n, char err[256])
 {
     char folder[1100];
     snprintf(folder, sizeof folder, "%s/audit", n->shared.settings.data);
-    return audit_open(&n->shared.audit, &(struct audit_options){.env = n->shared.env, .log = &n->shared.log, .folder = folder, .node = n->shared.identity.node_id, .bytes_max = n->shared.settings.audit_max}, err);
+    return audit_open(&n->shared.audit, &(struct audit_options){.env = n->shared.env, .log = &n->shared.log, .folder = folder, .node = n->shared.identity.node_id, .bytes_max = n->shared.settings.audit_max,
+                                                                .pools = &n->shared.lanes[0]->pools}, err);
 }
 
 /* The file is needed until the cluster has been formed: whoever deletes it then does well. */

@@ -36,6 +36,7 @@ static void apply_batch(struct shard *s, const struct batch_header *h, const voi
     }
     shard_stir(s);
     s->written_bytes += h->total_len;
+    s->lane->read_pacer.written += h->total_len;
     shard_fetch_wake(s);
     shard_push_wake(s);
 }

@@ -7,6 +7,7 @@
 
 #include "proto/base.h"
 #include "proto/batch_extras.h"
+#include "server/lane/lane_pools.h"
 #include "server/shard/shard.h"
 #include "server/shard/shard_convert.h"
 #include "server/shard/shard_losses.h"
@@ -14,6 +15,7 @@
 
 enum { OPEN_HERE_BYTES = 96 << 10,  /* some 30 us, which it takes to wake a helper thread */
        READS_TURN = 8 };             /* so many that waited for room begin in a turn of the loop */
+enum { TAIL_BYTES = 64 << 10, TAIL_MS = 1000 }; /* a reader within either of the end is not paced */
 
 _Static_assert(sizeof(struct shard_batches_read) <= FETCH_ROOM_OVERHEAD, "it is counted as overhead");
 
@@ -24,9 +26,9 @@ static void go_on(struct env_task *t);
 /* Deferred, as a connection may end inside the call that gave something back. */
 static void room_changed(struct lane *l)
 {
-    l->metrics.fetch_memory_bytes = l->fetch_room.used;
+    l->metrics.fetch_memory_bytes = l->fetch_room.pool.used;
     l->metrics.fetch_memory_waiting = l->fetch_room.waiting;
-    if (!TAILQ_EMPTY(&l->fetch_room.ring) && !l->fetch_next_turn) {
+    if (fetch_room_has_candidates(&l->fetch_room) && !l->fetch_next_turn) {
         env_defer(l->env, &l->fetch_task, go_on);
     }
 }
@@ -54,10 +56,34 @@ static void go_on(struct env_task *t)
     l->metrics.fetch_memory_waiting = l->fetch_room.waiting;
 }
 
-void shard_batches_charge(struct lane *l, int64_t bytes)
+void shard_batches_memory_changed(struct lane *l)
 {
-    l->fetch_room.used += (uint64_t)bytes;
     room_changed(l);
+}
+
+uint64_t shard_batches_claim(struct shard_batches *b, uint64_t least, uint64_t wanted)
+{
+    struct lane *l = b->shard->lane;
+    struct fetch_room *memory = &l->fetch_room;
+    if (b->caller != NULL && b->caller->kind == CALLER_USER) {
+        b->claim.tenant = tenant_of_caller(b->caller);
+        if (memory->pool.used + least > memory->pool.limit / 4 * 3) {
+            const struct rights r = lane_rights(l);
+            b->claim.tenant.administrator = caller_is_administrator(&r, b->caller);
+        }
+    }
+    uint64_t granted =
+        fetch_room_claim(memory, &b->claim, b->connection, least, wanted, env_now_ms(l->env));
+    room_changed(l);
+    return granted;
+}
+
+struct tenant shard_tenant(const struct shard *s)
+{
+    const struct cluster_map *map = s->lane->map;
+    const struct map_shard *m = map != NULL ? cluster_map_shard_by_group(map, s->group_id) : NULL;
+    return m != NULL ? (struct tenant){.account = m->stream->account, .user = m->stream->name}
+                     : (struct tenant){0};
 }
 
 void shard_batches_reject(struct shard *s, int code)
@@ -154,6 +180,7 @@ static void read_over(struct shard_batches_read *read)
         fetch_room_settle(&l->fetch_room, &b->claim, read->bytes + read->stripped);
         room_changed(l);
     }
+    read_pacer_finish(l, &read->paced);
     b->done(b);
 }
 
@@ -323,6 +350,7 @@ static void read_again(struct shard_batches *b)
 {
     struct shard *s = b->shard;
     shard_pin(s);
+    read_pacer_finish(s->lane, &b->read->paced);
     shard_batches_end(b);
     b->claim.turn = true;
     b->room(b);
@@ -391,6 +419,7 @@ static enum tier_status find_released(struct shard_batches *b, uint64_t offset,
                                       struct tier_object **stored, uint32_t *first_len)
 {
     b->store.wake = store_has_answered;
+    b->store.caller = b->caller;
     enum tier_status status = tier_find(b->shard, offset, &b->store, stored, first_len);
     if (status != TIER_READY) {
         b->claim.turn = false;
@@ -403,12 +432,32 @@ static enum tier_status find_released(struct shard_batches *b, uint64_t offset,
     return status;
 }
 
+/* Estimates the most that one read from this batch on can return. Returns 0 for the tail. */
+static uint64_t estimate_backlog(const struct shard *s, const struct locator *first, uint64_t limit)
+{
+    uint64_t len = first->place.len, count = max_u64(first->count, 1);
+    if ((s->state.next - first->offset) * len <= TAIL_BYTES * count ||
+        first->time_ms + TAIL_MS > max_u64(env_wall_ms(s->lane->env), s->state.time_ms)) {
+        return 0;
+    }
+    return len * min_u64((limit - first->offset) / count + 1, BATCH_READ_MAX);
+}
+
+static void start_read(struct backlog_read *paced)
+{
+    struct shard_batches_read *read = container_of(paced, struct shard_batches_read, paced);
+    if (read->stored != NULL || batch_read_begin(read->owner->shard->batches, &read->read) == 1) {
+        read_finished(read);
+    }
+}
+
 enum shard_batches_begun shard_batches_read(struct shard_batches *b, uint64_t connection, uint64_t offset, uint64_t max_bytes, uint64_t limit)
 {
     struct shard *s = b->shard;
     struct lane *l = s->lane;
     struct locator first;
     uint32_t least = 0;
+    uint64_t backlog = UINT64_MAX;
     struct tier_object *stored = NULL;
     if (offset >= s->state.first && offset < s->state.manifest.released) {
         enum tier_status status = find_released(b, offset, &stored, &least);
@@ -417,13 +466,15 @@ enum shard_batches_begun shard_batches_read(struct shard_batches *b, uint64_t co
         }
     } else if (batch_log_find(s->batches, offset, &first)) {
         least = first.place.len;
+        backlog = estimate_backlog(s, &first, limit);
     }
     if (offset == b->needs_offset) {
         least = (uint32_t)max_u64(least, b->needs_bytes);
     }
-    uint64_t want = max_u64(max_bytes, 1);
-    uint64_t room = fetch_room_claim(&l->fetch_room, &b->claim, connection, least, want, env_now_ms(l->env));
-    room_changed(l);
+    b->window = backlog > 0 ? read_pacer_window(l) : UINT64_MAX;
+    uint64_t want = min_u64(max_u64(max_bytes, 1), b->window);
+    b->connection = connection;
+    uint64_t room = shard_batches_claim(b, least, want);
     if (room == 0) {
         l->metrics.fetch_memory_waits_total++;
         return SHARD_BATCHES_WAITS;
@@ -450,10 +501,15 @@ enum shard_batches_begun shard_batches_read(struct shard_batches *b, uint64_t co
     b->read = read;
     shard_pin(s);
     if (stored != NULL) {
-        tier_read(s, stored, &read->read);
-        read_finished(read);
-    } else if (batch_read_begin(s->batches, &read->read) == 1) {
-        read_finished(read);
+        tier_read(s, stored, b->caller, &read->read);
+    }
+    read->paced = (struct backlog_read){.start = start_read};
+    if (backlog == 0) {
+        start_read(&read->paced);
+    } else {
+        const struct tenant turn = b->claim.tenant.user != NULL ? b->claim.tenant : shard_tenant(s);
+        read->paced.cost = max_u64(min_u64(backlog, room), READ_COST_MIN);
+        read_pacer_submit(l, &read->paced, &turn);
     }
     return SHARD_BATCHES_READS;
 }

@@ -10,6 +10,7 @@
 #include <sys/uio.h>
 
 #include "server/lane/fetch_room.h"
+#include "server/lane/read_pacer.h"
 #include "server/tiering/shard/tier.h"
 #include "storage/journal/batch_log.h"
 
@@ -39,6 +40,7 @@ struct shard_batches_read {
     uint64_t opened_to;                  /* offset after them */
     int code;                            /* why the first one did not open */
     const char *why;
+    struct backlog_read paced;
 };
 
 /* One reader's. Zeroed at first, but for shard and the callbacks. */
@@ -57,6 +59,8 @@ struct shard_batches {
     void (*room)(struct shard_batches *b);                                  /* it has its turn: ask again, or let it pass */
     void (*refused)(struct shard_batches *b, int code, const char *why);    /* it waited too long, or the shard or its connection ends: the owner ends it */
     void (*done)(struct shard_batches *b);                                  /* shard_batches_code() tells how; the owner ends it one day */
+    const struct caller *caller;         /* whose shares it uses; NULL: the node's own read */
+    uint64_t window;                     /* the pacer's limit for the last read */
 };
 
 enum shard_batches_begun {
@@ -83,8 +87,13 @@ int shard_key_code(struct shard *s, const uint8_t key[16], int code, const char 
 /* A stored batch as readers get it: plain, and surely the one of that offset in this shard. out has room for n bytes; *len: what it takes. 0, or a code with its reason. */
 int shard_open_batch(struct shard *s, const void *batch, size_t n, uint64_t offset, void *out, size_t *len, const char **why);
 
-/* Counts memory outside any read against the lane's limit. A negative number releases it. */
-void shard_batches_charge(struct lane *l, int64_t bytes);
+/* Calls fetch_room_claim() for the reader's user. */
+uint64_t shard_batches_claim(struct shard_batches *b, uint64_t least, uint64_t wanted);
+/* Call after any other change of the lane's fetch memory, so that waiting readers continue. */
+void shard_batches_memory_changed(struct lane *l);
+/* Returns who takes turns in queues for work on the shard that has no user: its stream. The result
+ * is valid in this turn. */
+struct tenant shard_tenant(const struct shard *s);
 /* Every one of this shard's that waits for room is refused. */
 void shard_batches_reject(struct shard *s, int code);
 /* Once a second: those that waited too long for memory; tells every lane if memory is short. */

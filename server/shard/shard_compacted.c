@@ -6,6 +6,7 @@
 #include "sluice.pb-c.h"
 
 enum { REPLY_BYTES_MAX = 1 << 20, RETRY_AFTER_MS = 100, EMPTY_CHECK_MS = 30000 };
+enum { REBUILD_COST = 4 }; /* lane time per byte, relative to a read of stored batches */
 
 static bool accepts_sparse(uint32_t accepts)
 {
@@ -38,15 +39,6 @@ uint64_t shard_compacted_millis_behind(const struct shard *s, uint64_t offset, u
 
 /* ---- records ---- */
 
-static uint64_t claim_memory(struct shard_batches *b, uint64_t least, uint64_t wanted)
-{
-    struct lane *l = b->shard->lane;
-    uint64_t granted = fetch_room_claim(&l->fetch_room, &b->claim, b->connection, least, wanted,
-                                        env_now_ms(l->env));
-    shard_batches_charge(l, 0);
-    return granted;
-}
-
 static void on_batches_built(struct shard *s, const struct live_request *request,
                              struct live_result *result)
 {
@@ -57,7 +49,7 @@ static void on_batches_built(struct shard *s, const struct live_request *request
     read->why = result->err;
     read->horizon = result->horizon;
     b->claim.turn = true;
-    if (read->code == 0 && claim_memory(b, batches->out.len, batches->out.len) == 0) {
+    if (read->code == 0 && shard_batches_claim(b, batches->out.len, batches->out.len) == 0) {
         fetch_room_release(&s->lane->fetch_room, &b->claim);
         b->needs_offset = request->offset;
         b->needs_bytes = batches->out.len;
@@ -84,15 +76,16 @@ enum shard_batches_begun shard_compacted_read(struct shard_batches *b, uint64_t 
 {
     struct shard *s = b->shard;
     uint64_t wanted = min_u64(max_u64(max_bytes, 1), REPLY_BYTES_MAX);
+    wanted = min_u64(wanted, read_pacer_window(s->lane) / REBUILD_COST);
     b->connection = connection;
     uint64_t granted =
-        claim_memory(b, b->needs_offset == offset ? max_u64(b->needs_bytes, 1) : 1, wanted);
+        shard_batches_claim(b, b->needs_offset == offset ? max_u64(b->needs_bytes, 1) : 1, wanted);
     if (granted == 0) {
         s->lane->metrics.fetch_memory_waits_total++;
         return SHARD_BATCHES_WAITS;
     }
     fetch_room_release(&s->lane->fetch_room, &b->claim);
-    shard_batches_charge(s->lane, 0);
+    shard_batches_memory_changed(s->lane);
     b->needs_bytes = 0;
     b->read = calloc(1, sizeof *b->read);
     if (b->read == NULL) {
@@ -114,6 +107,7 @@ enum shard_batches_begun shard_compacted_read(struct shard_batches *b, uint64_t 
                                                    .codec = b->remote ? BATCH_LZ4 : BATCH_PLAIN},
                                          .from_horizon = b->from_horizon,
                                          .done = on_batches_built,
+                                         .caller = b->caller,
                                          .user = b};
     live_query_start(s, &request);
     return SHARD_BATCHES_READS;
@@ -184,6 +178,7 @@ bool shard_compacted_find(struct shard *s, struct request *r, uint64_t offset)
                                    .time_ms = r->u.position.time_ms,
                                    .log_first = shard_first_readable(s),
                                    .done = on_position_found,
+                                   .caller = r->caller,
                                    .user = r};
     switch (r->u.position.kind) {
     case SLUICE__POSITION__KIND__LATEST:

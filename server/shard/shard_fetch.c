@@ -229,7 +229,8 @@ static void read_done(struct shard_batches *b)
     if (read->from_copy) {
         reply.millis_behind = shard_compacted_millis_behind(s, reply.next_offset, read->arrival_ms);
     } else if (reply.next_offset < s->state.next) {
-        reply.following_offset = batch_log_reach(s->batches, reply.next_offset, wanted_bytes(&r->u.fetch), limit_from(s, &r->u.fetch, reply.next_offset));
+        uint64_t bytes = min_u64(wanted_bytes(&r->u.fetch), b->window);
+        reply.following_offset = batch_log_reach(s->batches, reply.next_offset, bytes, limit_from(s, &r->u.fetch, reply.next_offset));
     }
     request_answer_body(r, FRAME_FETCH_REPLY, &reply, read->iov, read->n, release);
 }
@@ -348,6 +349,7 @@ void shard_fetch(struct shard *s, struct request *r)
     r->u.fetch.batches.strip_extras = r->strip_extras;
     r->u.fetch.batches.accepts = r->accepts;
     r->u.fetch.batches.remote = r->sender == NULL;
+    r->u.fetch.batches.caller = r->caller;
     if (!shard_request_ok(s, r)) {
         return;
     }

@@ -372,6 +372,7 @@ static void begin(struct shard *s, struct request *r)
     u->share = fair_pool_take(&l->intake->subscriptions, &subscriber, 1);
     u->batches.accepts = r->accepts;
     u->batches.remote = r->sender == NULL;
+    u->batches.caller = r->caller;
     l->metrics.subscriptions_total++;
     u->place = take_place(s, q, now);
     u->place->holder = u;

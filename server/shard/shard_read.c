@@ -254,7 +254,7 @@ static void answer_place(struct shard *s, struct request *r)
     if (!shard_place_ready(s, kind, offset, time_ms, resume_place, r)) {
         return;
     }
-    r->u.position.store = (struct tier_waiter){.wake = store_has_answered};
+    r->u.position.store = (struct tier_waiter){.wake = store_has_answered, .caller = r->caller};
     enum tier_status status = shard_place(s, kind, &offset, time_ms, &r->u.position.store);
     if (status == TIER_READY && kind == SLUICE__POSITION__KIND__AT_TIME &&
         tier_follower_lacks_previous(s, offset)) {

@@ -186,6 +186,7 @@ static void on_leader_confirmed(struct group_fresh *g, int status)
         .request = r,
         .wanted_ms = (int64_t)r->u.position.time_ms,
         .high = s->state.next};
+    x->batches.caller = r->caller;
     shard_pin(s);
     run_search(&x->batches);
 }

@@ -11,6 +11,7 @@
 #include "proto/unpack.h"
 #include "proto/util/err.h"
 #include "server/access/ticket.h"
+#include "server/audit/audit_content.h"
 #include "server/control/controller.h"
 #include "server/keys/seal.h"
 #include "server/lane/lane.h"
@@ -187,6 +188,17 @@ int work_check_ready(struct lane *zero, struct work_call *k, char err[ERR_MAX])
 
 /* ---- dispatching ---- */
 
+static void audit_statement(struct lane *zero, const struct work_call *k)
+{
+    char *sql = audit_content_of(FRAME_STATEMENT, &k->m->statement->base);
+    lane_audit(zero, &(struct audit_event){.action = "kinesisanalytics:RunStatement",
+                                           .resource = "*",
+                                           .detail = "sent to a worker",
+                                           .caller = &k->caller,
+                                           .content = sql});
+    free(sql);
+}
+
 int work_add_credentials(struct lane *zero, struct work_call *k, char err[ERR_MAX])
 {
     struct ticket t;
@@ -207,6 +219,7 @@ int work_add_credentials(struct lane *zero, struct work_call *k, char err[ERR_MA
         k->m->access_key = xstrdup(t.id);
         k->m->secret_key = xstrdup(t.secret);
     }
+    audit_statement(zero, k);
     return 0;
 }
 

@@ -131,6 +131,22 @@ static void who_text(json_t *caller, char out[160])
     }
 }
 
+/* Indents every line, so that none can pass for an entry. */
+static void print_content(json_t *entry)
+{
+    char *content = xstrdup(text_of(entry, "content")), *rest = NULL;
+    long long from = json_integer_value(json_object_get(entry, "content_offset"));
+    long long total = json_integer_value(json_object_get(entry, "content_bytes"));
+    if (from > 0 || (long long)strlen(content) < total) {
+        printf("    (%zu of %lld bytes, from offset %lld)\n", strlen(content), total, from);
+    }
+    for (char *l = strtok_r(content, "\r\n", &rest); l != NULL; l = strtok_r(NULL, "\r\n", &rest)) {
+        utf8_tame(l, strlen(l), "\t");
+        printf("    | %s\n", l);
+    }
+    free(content);
+}
+
 static void show_line(void *arg, const char *text, size_t n)
 {
     const struct show *s = arg;
@@ -152,6 +168,7 @@ static void show_line(void *arg, const char *text, size_t n)
         print_clean("  ", text_of(o, "detail"));
         print_clean("  ", text_of(o, "reason"));
         putchar('\n');
+        print_content(o);
     }
     json_decref(o);
 }
@@ -200,7 +217,8 @@ const struct cli_command cli_audit_show = {
     1,
     1,
     "Print a node's audit log. Each line shows the time, outcome, action, caller, resource and, "
-    "for a denied request, the reason. With -o json, the lines are printed as stored.",
+    "for a denied request, the reason. SQL and policies follow, indented. With -o json, the "
+    "lines are printed as stored.",
     {{"since", "TIME", "print only entries at or after this time"},
      {"denied", NULL, "print only denied requests"}},
     show};

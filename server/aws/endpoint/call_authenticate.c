@@ -6,6 +6,7 @@
 #include "server/aws/endpoint/call.h"
 #include "server/aws/endpoint/call_pools.h"
 #include "server/keys/seal.h"
+#include "server/lane/lane_audit.h"
 
 struct signed_request {
     struct call *call;
@@ -125,6 +126,7 @@ static bool identify_caller(struct signed_request *x, char session_secret[SECRET
     }
     c->k->metrics.session_calls_total += caller_is_role(&caller);
     c->caller = caller;
+    lane_audit_connect(c->k->lane, &caller, "aws");
     memcpy(c->account, caller.account, sizeof caller.account);
     return true;
 }

@@ -2,6 +2,7 @@
 #include "server/kafka/fetch/fetch_connection.h"
 
 #include "server/kafka/fetch/read_ahead.h"
+#include "server/lane/lane_pools.h"
 #include "server/shard/shard.h"
 #include "server/shard/shard_batches.h"
 
@@ -38,7 +39,8 @@ struct fetch_connection *fetch_connection_of(struct kafka_call *call)
     struct kafka_slot *slot = kafka_connection_slot(call, KAFKA_SLOT_FETCH);
     if (slot->state == NULL) {
         struct fetch_connection *c = xmalloc(sizeof *c);
-        *c = (struct fetch_connection){.lane = call->lane, .metrics = call->metrics};
+        *c = (struct fetch_connection){
+            .lane = call->lane, .metrics = call->metrics, .caller = call->caller};
         *slot = (struct kafka_slot){c, release_connection};
     }
     return slot->state;
@@ -117,16 +119,32 @@ struct fetch_watch *fetch_watch_start(struct fetch_connection *c, const struct p
 
 /* ---- memory ---- */
 
+static bool responses_hold_half(const struct fetch_connection *c)
+{
+    return c->metrics->fetch_memory_bytes > c->lane->fetch_room.pool.limit / 2;
+}
+
+/* Reduces `bytes` to the user's share. Below half of the memory it is enough that shards enforce
+ * the share. Records count twice while they are encoded, and would be read in vain. */
+static size_t limit_to_user(const struct fetch_connection *c, size_t bytes)
+{
+    while (bytes > 0 && responses_hold_half(c) &&
+           !lane_pool_admits(c->lane, &c->lane->fetch_room.pool, c->caller, bytes)) {
+        bytes /= 2;
+    }
+    return bytes;
+}
+
 static size_t free_memory(const struct fetch_connection *c)
 {
     const struct fetch_room *memory = &c->lane->fetch_room;
-    return memory->max - min_u64(memory->used, memory->max);
+    return memory->pool.limit - min_u64(memory->pool.used, memory->pool.limit);
 }
 
 size_t fetch_memory_share(const struct fetch_connection *c)
 {
     size_t share = free_memory(c) / FETCH_ROOM_SHARE;
-    return share - min_u64(c->held, share);
+    return limit_to_user(c, share - min_u64(c->held, share));
 }
 
 size_t fetch_memory_for_first_batch(const struct fetch_connection *c)
@@ -135,12 +153,12 @@ size_t fetch_memory_for_first_batch(const struct fetch_connection *c)
         return fetch_memory_share(c);
     }
     /* One batch may exceed the limit, so that small responses cannot starve a large batch. */
-    return c->metrics->fetch_memory_bytes <= c->lane->fetch_room.max / 2 ? SIZE_MAX
-                                                                         : free_memory(c);
+    return responses_hold_half(c) ? limit_to_user(c, free_memory(c)) : SIZE_MAX;
 }
 
 void fetch_memory_report_shortage(struct fetch_connection *c)
 {
+    c->lane->fetch_room.pool.refusals++;
     if (c->held == 0) { /* otherwise it waits for its own responses */
         c->lane->crowded_until_ms = env_now_ms(c->lane->env) + SHARD_FETCH_CROWDED_MS;
     }
@@ -150,7 +168,13 @@ void fetch_memory_charge(struct fetch_connection *c, int64_t bytes)
 {
     c->held += (size_t)bytes;
     c->metrics->fetch_memory_bytes += (uint64_t)bytes;
-    shard_batches_charge(c->lane, bytes);
+    if (bytes > 0) {
+        const struct tenant tenant = tenant_of_caller(c->caller);
+        c->share = fair_pool_take(&c->lane->fetch_room.pool, &tenant, (uint64_t)bytes);
+    } else {
+        fair_pool_release(&c->lane->fetch_room.pool, c->share, (uint64_t)-bytes);
+    }
+    shard_batches_memory_changed(c->lane);
 }
 
 uint32_t fetch_estimate_stored(const struct fetch_connection *c, size_t limit)

@@ -34,6 +34,8 @@ struct fetch_connection {
         uint32_t partition;
         bool alone; /* it needs more than its share of a response */
     } skipped;
+    const struct caller *caller;
+    struct fair_share *share; /* of `held` */
 };
 
 /* Returns the state of the call's connection, and creates it if necessary. */

@@ -150,7 +150,7 @@ static void start_read(struct read_ahead **link, const struct read_ahead *plan)
 {
     struct fetch_connection *c = plan->connection;
     struct lane *l = c->lane;
-    if (l->fetch_room.used + plan->limit > l->fetch_room.max / 2) {
+    if (l->fetch_room.pool.used + plan->limit > l->fetch_room.pool.limit / 2) {
         return;
     }
     struct read_ahead *a = xmalloc(sizeof *a);
@@ -223,7 +223,8 @@ void read_ahead_continue(const struct fetch_partition *p)
         return;
     }
     read_ahead_discard(c);
-    size_t share = c->lane->fetch_room.max / FETCH_ROOM_SHARE, limit = min_u64(p->max_bytes, share);
+    size_t share = c->lane->fetch_room.pool.limit / FETCH_ROOM_SHARE,
+           limit = min_u64(p->max_bytes, share);
     if (!is_catching_up(p) || env_now_ms(c->lane->env) < c->ahead_paused_until_ms ||
         limit < p->encoder.plain_len) {
         return;

@@ -12,8 +12,8 @@ struct lane_tier *lane_tier(struct lane *l)
         const struct settings *settings = &l->node->settings;
         struct lane_tier *t = l->tier = xcalloc(1, sizeof *t);
         t->lane = l;
-        tier_cache_init(&t->cache, lane_memory(l, MEMORY_STORE_CACHE));
-        TAILQ_INIT(&t->due);
+        tier_cache_init(&t->cache, &l->pools, lane_memory(l, MEMORY_STORE_CACHE));
+        fair_pool_init(&t->uploads, &l->pools, "store_uploads", TIER_UPLOADS_MAX);
         TAILQ_INIT(&t->scrub.queue);
         TAILQ_INIT(&t->queued_checks);
         TAILQ_INIT(&t->queued_restores);
@@ -189,7 +189,7 @@ void tier_tick(struct lane *l, bool review)
             review_shard(s);
         }
         tier_sweep_next(t);
-        if (t->uploads == 0 && TAILQ_EMPTY(&t->due)) {
+        if (t->uploads.used == 0 && t->due.n == 0) {
             free_spares(t);
         }
     }
@@ -249,6 +249,7 @@ void tier_close(struct lane *l)
         object_request_cancel(l->tier->discarding);
         free_spares(l->tier);
         tier_cache_deinit(l->tier);
+        fair_pool_deinit(&l->tier->uploads);
         free(l->tier);
         l->tier = NULL;
     }

@@ -10,6 +10,7 @@
 #include "server/tiering/store/backup_capture.h"
 
 struct batch_read;
+struct caller;
 struct lane;
 struct shard;
 struct shard_entry;
@@ -59,11 +60,13 @@ uint64_t tier_needed_bytes(const struct shard *s);
 
 enum tier_status { TIER_READY, TIER_WAITS, TIER_FAILED };
 
-/* Zeroed at first, except for `wake`, which is called once for each TIER_WAITS. */
+/* Zeroed at first, except for `wake`, which is called once for each TIER_WAITS unless it is NULL,
+ * and `caller`. */
 struct tier_waiter {
     void (*wake)(struct tier_waiter *w);
     bool waiting;
     LIST_ENTRY(tier_waiter) of_object, of_shard;
+    const struct caller *caller; /* whose shares the lookup uses; NULL: the node's own */
 };
 /* Has no effect unless the waiter is waiting. */
 void tier_waiter_cancel(struct tier_waiter *w);
@@ -77,7 +80,8 @@ enum tier_status tier_find(struct shard *s, uint64_t offset, struct tier_waiter 
                            struct tier_object **data, uint32_t *first_len);
 /* Completes `r` like batch_read_begin(), from data that tier_find() has just returned for
  * r->offset. The batches stay valid until tier_read_end(). */
-void tier_read(struct shard *s, struct tier_object *data, struct batch_read *r);
+void tier_read(struct shard *s, struct tier_object *data, const struct caller *caller,
+               struct batch_read *r);
 void tier_read_end(struct tier_object *data);
 
 /* Finds the first released batch whose time is at least `time_ms`. If there is none, *offset is

@@ -7,6 +7,7 @@
 #include <inttypes.h>
 
 #include "proto/base.h"
+#include "server/lane/lane_pools.h"
 #include "server/tiering/shard/tier_impl.h"
 #include "server/tiering/shard/tier_scrub.h"
 
@@ -33,9 +34,30 @@ static uint64_t id_of(const struct object_ref *ref, const struct extent_block *b
     return (ref->checksum + (block != NULL ? 2 * (block->position + 1ull) : 0)) | 1;
 }
 
-void tier_cache_init(struct tier_cache *c, uint64_t max)
+static const struct caller *caller_or_node(const struct caller *caller)
+{
+    static const struct caller node = {.kind = CALLER_NODE};
+    return caller != NULL ? caller : &node;
+}
+
+static struct tier_charge charge(struct fair_pool *pool, const struct caller *caller, uint64_t n)
+{
+    const struct tenant tenant = tenant_of_caller(caller_or_node(caller));
+    return (struct tier_charge){fair_pool_take(pool, &tenant, n), n};
+}
+
+static void release_charge(struct fair_pool *pool, struct tier_charge *held)
+{
+    fair_pool_release(pool, held->share, held->amount);
+    *held = (struct tier_charge){0};
+}
+
+void tier_cache_init(struct tier_cache *c, struct fair_pools *pools, uint64_t max)
 {
     *c = (struct tier_cache){.max = max};
+    fair_pool_init(&c->loads, pools, "store_reads", LOADS_MAX);
+    fair_pool_init(&c->busy, pools, "store_cache", max - max / META_SHARE);
+    fair_pool_init(&c->unread, pools, "store_read_ahead", max / UNREAD_SHARE);
     TAILQ_INIT(&c->loading);
     TAILQ_INIT(&c->data);
     TAILQ_INIT(&c->meta);
@@ -51,7 +73,6 @@ static void set_bytes(struct tier_object *o, uint64_t bytes)
 {
     struct tier_cache *c = &o->tier->cache;
     *(o->is_data ? &c->data_bytes : &c->meta_bytes) += bytes - o->bytes;
-    c->unread_bytes += o->unread ? bytes - o->bytes : 0;
     o->bytes = bytes;
     o->tier->lane->metrics.store_cache_bytes = c->data_bytes + c->meta_bytes;
 }
@@ -74,6 +95,9 @@ static void remove_object(struct tier_object *o)
     remove_ids(o);
     TAILQ_REMOVE(queue_of(o), o, queue);
     set_bytes(o, 0);
+    release_charge(&o->tier->cache.loads, &o->load);
+    release_charge(&o->tier->cache.busy, &o->busy);
+    release_charge(&o->tier->cache.unread, &o->unread);
     object_request_cancel(o->request);
     free(o->error);
     free(o->refs);
@@ -94,6 +118,9 @@ void tier_cache_deinit(struct lane_tier *t)
         }
     }
     id_table_deinit(&t->cache.by_id);
+    fair_pool_deinit(&t->cache.loads);
+    fair_pool_deinit(&t->cache.busy);
+    fair_pool_deinit(&t->cache.unread);
 }
 
 /* Evicts until `bytes` more fit. An object that exceeds the limit by itself fits if it is alone. */
@@ -112,6 +139,22 @@ static bool make_room(struct tier_cache *c, bool is_data, uint64_t bytes)
         }
     }
     return *used + bytes <= max || *used == 0;
+}
+
+void tier_cache_pin(struct tier_object *o, const struct caller *caller)
+{
+    o->pins++;
+    if (o->busy.amount == 0) {
+        o->busy = charge(&o->tier->cache.busy, caller, o->bytes);
+    }
+}
+
+void tier_read_end(struct tier_object *data)
+{
+    sluice_assert(data->pins > 0);
+    if (--data->pins == 0 && data->request == NULL) {
+        release_charge(&data->tier->cache.busy, &data->busy);
+    }
 }
 
 /* ---- waiters ---- */
@@ -134,7 +177,7 @@ static void wake_waiters(struct tier_object *o)
         tier_waiter_cancel(w);
         w->wake(w);
     }
-    o->pins--;
+    tier_read_end(o);
 }
 
 static bool is_overdue(const struct tier_object *o)
@@ -219,6 +262,8 @@ static void note_failure(struct tier_object *o, const struct object_request *r)
     }
     o->error = xstrdup(err);
     set_bytes(o, sizeof *o + ERR_MAX);
+    release_charge(&o->tier->cache.busy, &o->busy);
+    release_charge(&o->tier->cache.unread, &o->unread);
     tier_log_failure(l, "cannot read a stored object", r->name, err);
 }
 
@@ -227,6 +272,7 @@ static void load_done(struct object_request *r)
     struct tier_object *o = r->user;
     TAILQ_REMOVE(queue_of(o), o, queue);
     o->request = NULL;
+    release_charge(&o->tier->cache.loads, &o->load);
     TAILQ_INSERT_TAIL(queue_of(o), o, queue);
     o->ended_ms = now_ms(o->tier);
     o->tier->lane->metrics.store_read_bytes_total += r->status == 0 ? r->len : 0;
@@ -259,21 +305,28 @@ int tier_failure(const struct shard *s, const char **why)
     return s->tier->code;
 }
 
-static unsigned count_loads(const struct tier_cache *c)
+/* Returns true if the caller may take `n` of the pool. Otherwise records the shard's failure. */
+static bool admit(struct shard *s, struct fair_pool *pool, const struct caller *caller, uint64_t n)
 {
-    unsigned n = 0;
-    const struct tier_object *o;
-    TAILQ_FOREACH(o, &c->loading, queue)
-    {
-        n++;
+    if (lane_pool_admits(s->lane, pool, caller_or_node(caller), n)) {
+        return true;
     }
-    return n;
+    char err[ERR_MAX];
+    const char *user = caller_or_node(caller)->user;
+    err_set(err,
+            "too many reads from the object store are in progress%s%s (pool %s; see the setting "
+            "store-cache)",
+            user[0] != '\0' ? " for user " : "", user, pool->name);
+    pool->refusals++;
+    fail(s, SLUICE_E_BUSY, err);
+    return false;
 }
 
 /* Requests `n` blocks of an extent, or with n = 0 an object's metadata. Returns NULL after it has
  * recorded the shard's failure. */
 static struct tier_object *load(struct shard *s, const struct object_ref *ref,
-                                const struct extent_block *blocks, uint32_t n)
+                                const struct extent_block *blocks, uint32_t n,
+                                const struct caller *caller)
 {
     struct lane *l = s->lane;
     struct lane_tier *t = lane_tier(l);
@@ -286,7 +339,11 @@ static struct tier_object *load(struct shard *s, const struct object_ref *ref,
     }
     uint64_t len = n > 0 ? blocks_len(blocks, n) : ref->meta_len;
     uint64_t bytes = sizeof(struct tier_object) + (n > 0 ? len : 2 * len);
-    if (count_loads(&t->cache) >= LOADS_MAX || !make_room(&t->cache, n > 0, bytes)) {
+    if (!admit(s, &t->cache.loads, caller, 1) ||
+        (n > 0 && !admit(s, &t->cache.busy, caller, bytes))) {
+        return NULL;
+    }
+    if (!make_room(&t->cache, n > 0, bytes)) {
         fail(s, SLUICE_E_BUSY,
              "too many reads from the object store are in progress (see the setting store-cache)");
         return NULL;
@@ -297,7 +354,9 @@ static struct tier_object *load(struct shard *s, const struct object_ref *ref,
                               .ref = *ref,
                               .began_ms = now_ms(t),
                               .is_data = n > 0,
-                              .n = n};
+                              .n = n,
+                              .load = charge(&t->cache.loads, caller, 1),
+                              .busy = charge(&t->cache.busy, caller, n > 0 ? bytes : 0)};
     if (n > 0) {
         o->blocks = xcalloc(n, sizeof *blocks);
         memcpy(o->blocks, blocks, n * sizeof *blocks);
@@ -349,7 +408,7 @@ static enum tier_status use(struct shard *s, struct tier_object *o, struct tier_
         return fail(s, SLUICE_E_BUSY, "the object store is not responding");
     }
     if (o->request != NULL) {
-        if (w != NULL) {
+        if (w != NULL && w->wake != NULL) {
             sluice_assert(!w->waiting);
             w->waiting = true;
             LIST_INSERT_HEAD(&o->waiters, w, of_object);
@@ -373,7 +432,7 @@ enum tier_status tier_cache_meta(struct shard *s, const struct object_ref *ref, 
 {
     *out = find_current(lane_tier(s->lane), ref, NULL, since_ms);
     if (*out == NULL) {
-        *out = load(s, ref, NULL, 0);
+        *out = load(s, ref, NULL, 0, w != NULL ? w->caller : NULL);
     }
     return use(s, *out, w);
 }
@@ -383,35 +442,43 @@ enum tier_status tier_cache_data(struct shard *s, const struct tier_object *inde
 {
     struct tier_object *o = find_current(index->tier, &index->ref, &index->blocks[block], 0);
     if (o == NULL) {
-        o = load(s, &index->ref, &index->blocks[block], 1);
-    } else if (o->unread) {
-        o->unread = false;
-        o->tier->cache.unread_bytes -= o->bytes;
+        o = load(s, &index->ref, &index->blocks[block], 1, w != NULL ? w->caller : NULL);
+    } else {
+        release_charge(&o->tier->cache.unread, &o->unread);
     }
     *out = o;
     return use(s, o, w);
 }
 
+static bool may_read_ahead(const struct tier_cache *c, const struct caller *caller, uint64_t bytes)
+{
+    const struct tenant tenant = tenant_of_caller(caller_or_node(caller));
+    return c->unread.used + bytes <= c->unread.limit &&
+           fair_pool_admits(&c->unread, &tenant, bytes);
+}
+
 /* Returns true if `bytes` more can be read ahead. Sequential readers evict their own data first, so
  * what was read ahead for a reader that has left would otherwise stay indefinitely. */
-static bool make_unread_room(struct lane_tier *t, uint64_t bytes)
+static bool make_unread_room(struct lane_tier *t, const struct caller *caller, uint64_t bytes)
 {
     struct tier_cache *c = &t->cache;
     struct tier_object *o, *next;
     TAILQ_FOREACH_SAFE(o, &c->data, queue, next)
     {
-        if (c->unread_bytes + bytes <= c->max / UNREAD_SHARE) {
+        if (may_read_ahead(c, caller, bytes)) {
             break;
         }
-        if (o->unread && o->pins == 0 && now_ms(t) - o->ended_ms > UNREAD_MS) {
+        if (o->unread.amount > 0 && o->pins == 0 && now_ms(t) - o->ended_ms > UNREAD_MS) {
             remove_object(o);
         }
     }
-    return c->unread_bytes + bytes <= c->max / UNREAD_SHARE;
+    bool fits = may_read_ahead(c, caller, bytes);
+    c->unread.refusals += !fits;
+    return fits;
 }
 
 uint64_t tier_cache_read_ahead(struct shard *s, const struct tier_object *index, uint32_t block,
-                               uint32_t window)
+                               uint32_t window, const struct caller *caller)
 {
     struct lane_tier *t = index->tier;
     const struct extent_block *blocks = &index->blocks[block];
@@ -422,13 +489,12 @@ uint64_t tier_cache_read_ahead(struct shard *s, const struct tier_object *index,
                tier_cache_peek(t, &index->ref, &blocks[n]) == NULL) {
             n++;
         }
-        if (!make_unread_room(t, blocks_len(blocks, n)) ||
-            (o = load(s, &index->ref, blocks, n)) == NULL) {
+        if (!make_unread_room(t, caller, blocks_len(blocks, n)) ||
+            (o = load(s, &index->ref, blocks, n, caller)) == NULL) {
             return 0;
         }
         o->window = window;
-        o->unread = true;
-        t->cache.unread_bytes += o->bytes;
+        o->unread = charge(&t->cache.unread, caller, o->bytes);
     }
     return o->blocks[o->n - 1].to;
 }

@@ -13,6 +13,12 @@
 enum { TIER_READ_BLOCKS_MAX = 8, TIER_DISCARDS_MAX = 64 };
 enum { TIER_UPLOADS_MAX = 4 }; /* per lane; each holds its object until that is read back */
 
+/* What an object holds of a pool. */
+struct tier_charge {
+    struct fair_share *share;
+    uint64_t amount;
+};
+
 /* The result of one read from the store: an object's metadata, or consecutive blocks of an extent.
  * Unless it is pinned, a pointer to it is valid only until the next load or the end of the turn. */
 struct tier_object {
@@ -35,9 +41,9 @@ struct tier_object {
     uint32_t n;
     /* Data only. */
     uint8_t *data;
-    uint32_t *positions, n_batches; /* of the batches in `data` */
-    uint32_t window;                /* blocks requested if it was read ahead, or 0 */
-    bool unread;                    /* it was read ahead, and no reader has reached it */
+    uint32_t *positions, n_batches;        /* of the batches in `data` */
+    uint32_t window;                       /* blocks requested if it was read ahead, or 0 */
+    struct tier_charge load, busy, unread; /* of the pools in tier_cache */
 };
 TAILQ_HEAD(tier_objects, tier_object);
 
@@ -45,7 +51,10 @@ struct tier_cache {
     struct id_table by_id;
     struct tier_objects loading;    /* oldest first */
     struct tier_objects data, meta; /* the next to be evicted first */
-    uint64_t data_bytes, meta_bytes, unread_bytes, max;
+    uint64_t data_bytes, meta_bytes, max;
+    struct fair_pool loads;
+    struct fair_pool busy;   /* bytes of data that cannot be evicted: loading or pinned */
+    struct fair_pool unread; /* bytes that were read ahead, and that no reader has reached */
 };
 
 struct shard_copy;
@@ -63,8 +72,8 @@ struct lane_tier {
     struct tier_cache cache;
     struct log_limit limit_log;
     /* Uploads. */
-    TAILQ_HEAD(, shard_tier) due;
-    unsigned uploads;
+    struct fair_queue due; /* accounts take turns, and so do the streams of each */
+    struct fair_pool uploads;
     /* The buffers of finished extents, with their reserved memory. New ones would need the kernel
      * to clear their pages. */
     struct out_buffer spares[TIER_UPLOADS_MAX];
@@ -111,8 +120,7 @@ struct shard_tier {
     int code; /* of the last lookup that failed */
     char error[ERR_MAX];
     /* Uploads. */
-    TAILQ_ENTRY(shard_tier) due;
-    bool is_due;
+    struct fair_entry due;
     TAILQ_HEAD(tier_uploads, tier_upload) extents; /* in offset order */
     struct tier_upload *page;
     /* A release: the extents in [released, checked) were read from the store after check_ms. */
@@ -165,7 +173,7 @@ void tier_restore_pump(struct lane_tier *t);
 
 /* ---- tier_cache.c ---- */
 
-void tier_cache_init(struct tier_cache *c, uint64_t max);
+void tier_cache_init(struct tier_cache *c, struct fair_pools *pools, uint64_t max);
 void tier_cache_deinit(struct lane_tier *t);
 /* Wakes the waiters of loads that take too long. */
 void tier_cache_tick(struct lane_tier *t);
@@ -181,7 +189,9 @@ enum tier_status tier_cache_data(struct shard *s, const struct tier_object *inde
 /* Requests up to `window` blocks unless the first is cached. Returns the offset after the data that
  * has or will have that block, or 0 if there is no room. */
 uint64_t tier_cache_read_ahead(struct shard *s, const struct tier_object *index, uint32_t block,
-                               uint32_t window);
+                               uint32_t window, const struct caller *caller);
+/* Keeps the data cached until tier_read_end(). */
+void tier_cache_pin(struct tier_object *o, const struct caller *caller);
 /* Makes the data the next to be evicted, because its reader has reached its end. */
 void tier_cache_demote(struct tier_object *o);
 

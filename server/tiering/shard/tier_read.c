@@ -124,16 +124,19 @@ enum tier_status tier_find(struct shard *s, uint64_t offset, struct tier_waiter 
 }
 
 /* Requests the data that a sequential reader needs after `offset`. */
-static void read_ahead(struct shard *s, uint64_t offset, uint32_t window)
+static void read_ahead(struct shard *s, uint64_t offset, uint32_t window,
+                       const struct caller *caller)
 {
+    struct tier_waiter w = {.caller = caller};
     for (unsigned i = 0; i < READS_AHEAD && offset < s->state.manifest.released; i++) {
         struct tier_path path;
-        if (tier_locate(s, offset, 0, NULL, &path) != TIER_READY) {
+        if (tier_locate(s, offset, 0, &w, &path) != TIER_READY) {
             return;
         }
         uint64_t next = path.end;
-        if (tier_cache_meta(s, &path.ref, 0, NULL, &path.meta) == TIER_READY) {
-            next = tier_cache_read_ahead(s, path.meta, block_with(path.meta, offset), window);
+        if (tier_cache_meta(s, &path.ref, 0, &w, &path.meta) == TIER_READY) {
+            next =
+                tier_cache_read_ahead(s, path.meta, block_with(path.meta, offset), window, caller);
         }
         if (next <= offset) {
             return;
@@ -142,7 +145,8 @@ static void read_ahead(struct shard *s, uint64_t offset, uint32_t window)
     }
 }
 
-void tier_read(struct shard *s, struct tier_object *data, struct batch_read *r)
+void tier_read(struct shard *s, struct tier_object *data, const struct caller *caller,
+               struct batch_read *r)
 {
     uint32_t i = batch_with(data, r->offset);
     uint64_t bytes = 0;
@@ -157,20 +161,14 @@ void tier_read(struct shard *s, struct tier_object *data, struct batch_read *r)
         bytes += batch_len(data, i++);
     } while (i < data->n_batches && r->n < BATCH_READ_MAX && r->next_offset < r->limit &&
              bytes + batch_len(data, i) <= r->max_bytes);
-    data->pins++;
+    tier_cache_pin(data, caller);
     if (i == data->n_batches) {
         tier_cache_demote(data);
     }
     if (i == data->n_batches || data->window > 0) {
         uint64_t window = min_u64(2 * max_u64(data->window, 1), TIER_READ_BLOCKS_MAX);
-        read_ahead(s, data->blocks[data->n - 1].to, (uint32_t)window);
+        read_ahead(s, data->blocks[data->n - 1].to, (uint32_t)window, caller);
     }
-}
-
-void tier_read_end(struct tier_object *data)
-{
-    sluice_assert(data->pins > 0);
-    data->pins--;
 }
 
 /* ---- reading by time ---- */

@@ -65,7 +65,7 @@ static void free_upload(struct tier_upload *u)
     free_source(u);
     transfer_release(s->lane->node->memory, u->reserved);
     free(u);
-    s->lane->tier->uploads--;
+    s->lane->tier->uploads.used--;
     shard_unpin(s);
 }
 
@@ -109,10 +109,7 @@ static void end_extents_from(struct tier_upload *u)
 void tier_upload_stop(struct shard *s)
 {
     struct shard_tier *t = s->tier;
-    if (t->is_due) {
-        TAILQ_REMOVE(&s->lane->tier->due, t, due);
-        t->is_due = false;
-    }
+    fair_queue_remove(&s->lane->tier->due, &t->due);
     if (t->page != NULL) {
         end_upload(t->page);
     }
@@ -390,9 +387,10 @@ static bool may_upload(const struct shard *s)
 void tier_upload_review(struct shard *s)
 {
     struct shard_tier *t = shard_tier(s);
-    if (!t->is_due && may_upload(s) && (is_page_due(s) || is_extent_due(s))) {
-        t->is_due = true;
-        TAILQ_INSERT_TAIL(&s->lane->tier->due, t, due);
+    if (t->due.group == NULL && may_upload(s) && (is_page_due(s) || is_extent_due(s))) {
+        const struct tenant stream = shard_tenant(s);
+        fair_queue_push(&s->lane->tier->due, &t->due, &stream);
+        s->lane->tier->uploads.refusals += s->lane->tier->uploads.used == TIER_UPLOADS_MAX;
     }
 }
 
@@ -402,7 +400,7 @@ static struct tier_upload *new_upload(struct shard *s)
     u->shard = s;
     u->salt = env_random_u64(s->lane->env);
     shard_pin(s);
-    s->lane->tier->uploads++;
+    s->lane->tier->uploads.used++;
     return u;
 }
 
@@ -478,17 +476,17 @@ void tier_upload_pump(struct lane_tier *t)
         return;
     }
     delete_discards(t);
-    while (!TAILQ_EMPTY(&t->due) && t->uploads < TIER_UPLOADS_MAX &&
+    while (t->due.n > 0 && t->uploads.used < TIER_UPLOADS_MAX &&
            quota_wait_ms(&t->rate, 1, now) == 0) {
-        struct shard *s = TAILQ_FIRST(&t->due)->shard;
-        TAILQ_REMOVE(&t->due, s->tier, due);
-        s->tier->is_due = false;
-        if (may_upload(s) && is_page_due(s)) {
-            start_page(s);
-        } else if (may_upload(s) && is_extent_due(s) && !start_extent(s)) {
-            s->tier->is_due = true;
-            TAILQ_INSERT_HEAD(&t->due, s->tier, due);
+        struct shard *s =
+            container_of(fair_queue_find(&t->due, NULL, NULL), struct shard_tier, due)->shard;
+        bool page = may_upload(s) && is_page_due(s);
+        if (!page && may_upload(s) && is_extent_due(s) && !start_extent(s)) {
             return;
+        }
+        fair_queue_remove(&t->due, &s->tier->due);
+        if (page) {
+            start_page(s);
         }
     }
 }
@@ -499,7 +497,7 @@ void tier_upload_pump(struct lane_tier *t)
 static bool end_settled_uploads(struct shard *s)
 {
     struct shard_tier *t = s->tier;
-    unsigned before = s->lane->tier->uploads;
+    uint64_t before = s->lane->tier->uploads.used;
     uint64_t stored = s->state.manifest.stored;
     if (t->page != NULL && t->page->step == PROPOSED) {
         end_upload(t->page);
@@ -516,7 +514,7 @@ static bool end_settled_uploads(struct shard *s)
         }
         end_upload(u);
     }
-    return s->lane->tier->uploads != before;
+    return s->lane->tier->uploads.used != before;
 }
 
 bool tier_upload_entry(struct shard *s, struct shard_entry *e)

@@ -313,6 +313,57 @@ static void story_knocking(uint64_t seed)
     check_clean(w);
 }
 
+static void flood_then_others(void *arg)
+{
+    struct world *w = arg;
+    const struct caller bob = {.kind = CALLER_USER, .account = "1", .user = "bob"};
+    const struct caller ann = {.kind = CALLER_USER, .account = "1", .user = "ann"};
+    const struct caller near = {.source = "10.0.0.1"}, far = {.source = "10.0.0.2"};
+    for (enum audit_outcome outcome = AUDIT_DONE; outcome <= AUDIT_UNAUTHENTICATED; outcome++) {
+        bool user = outcome != AUDIT_UNAUTHENTICATED;
+        struct audit_event e = {.action = "sluice:Flood", .outcome = outcome};
+        e.caller = user ? &bob : &near;
+        for (unsigned i = 0; i < (outcome == AUDIT_DONE ? 10000 : 100); i++) {
+            audit_write(w->audit, &e, NULL, NULL);
+        }
+        e.action = "kinesis:PutRecords";
+        e.caller = user ? &ann : &far;
+        audit_write(w->audit, &e, NULL, NULL);
+    }
+}
+
+static void story_shared(uint64_t seed)
+{
+    struct world *w = world(seed);
+    soon(w, flood_then_others);
+    run_ms(w, 5000);
+    sim_process_crash(w->host, SIM_CRASH_POWER);
+    check_clean(w);
+    CHECK(w->events == 4 && w->counted == (10000 - 7656) + 150 + 50);
+}
+
+static void write_long_content(void *arg)
+{
+    static char content[200000];
+    struct world *w = arg;
+    memset(content, 'x', sizeof content - 1);
+    audit_write(w->audit, &(struct audit_event){.action = "iam:Put", .content = content}, told, w);
+}
+
+/* 128 KiB take 32 lines. A user who has had 1,000 further lines gets only first lines. */
+static void story_content(uint64_t seed)
+{
+    struct world *w = world(seed);
+    for (unsigned i = 0; i < 40; i++) {
+        soon(w, write_long_content);
+        run_ms(w, 50);
+    }
+    sim_process_crash(w->host, SIM_CRASH_POWER);
+    check_clean(w);
+    CHECK(w->written == 40 && w->events == 40 + 1000);
+    CHECK(strstr(w->last, "\"content_bytes\":199999,\"content_offset\":0,") != NULL);
+}
+
 /* ---- somebody with the disk in his hands, but not the key ---- */
 
 struct copy { char *data; size_t n; const char *lines[64]; size_t n_lines; };
@@ -503,6 +554,8 @@ static void test_full(void **state) { (void)state; run(story_full, 1); }
 static void test_rotation(void **state) { (void)state; run(story_rotation, 1); }
 static void test_flood(void **state) { (void)state; run(story_flood, 1); }
 static void test_knocking(void **state) { (void)state; run(story_knocking, 1); }
+static void test_shared(void **state) { (void)state; run(story_shared, 1); }
+static void test_content(void **state) { (void)state; run(story_content, 1); }
 static void test_forged(void **state) { (void)state; run(story_forged, 1); }
 static void test_cut(void **state) { (void)state; run(story_cut, 1); }
 static void test_rot(void **state) { (void)state; run(story_rot, 1); }
@@ -513,6 +566,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_life), cmocka_unit_test(test_crash), cmocka_unit_test(test_errors), cmocka_unit_test(test_full), cmocka_unit_test(test_rotation),
         cmocka_unit_test(test_flood), cmocka_unit_test(test_knocking), cmocka_unit_test(test_forged), cmocka_unit_test(test_cut), cmocka_unit_test(test_rot), cmocka_unit_test(test_last_rots),
+        cmocka_unit_test(test_shared), cmocka_unit_test(test_content),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -12,7 +12,7 @@ static void a_bound_whoever_hangs(void **state)
 {
     (void)state;
     struct fetch_room room;
-    fetch_room_init(&room, 64 * MIB);
+    fetch_room_init(&room, NULL, 64 * MIB);
     static struct fetch_claim claims[HANGING][20];
     unsigned served = 0;
     for (unsigned i = 0; i < HANGING; i++) {
@@ -25,7 +25,7 @@ static void a_bound_whoever_hangs(void **state)
             }
         }
         served += any;
-        assert_true(room.used <= 64 * MIB);
+        assert_true(room.pool.used <= 64 * MIB);
     }
     assert_int_equal(served, HANGING); /* everyone got at least a first answer */
     assert_true(fetch_room_crowded(&room));
@@ -34,7 +34,7 @@ static void a_bound_whoever_hangs(void **state)
             fetch_room_release(&room, &claims[i][k]);
         }
     }
-    assert_int_equal(room.used, 0);
+    assert_int_equal(room.pool.used, 0);
     assert_false(fetch_room_crowded(&room));
     fetch_room_deinit(&room);
 }
@@ -43,12 +43,12 @@ static void one_connection_has_a_share(void **state)
 {
     (void)state;
     struct fetch_room room;
-    fetch_room_init(&room, 90 * MIB);
+    fetch_room_init(&room, NULL, 90 * MIB);
     struct fetch_claim c[100] = { 0 }, other = { 0 };
     for (unsigned i = 0; i < 100; i++) {
         fetch_room_claim(&room, &c[i], 7, MIB, MIB, 0);
     }
-    assert_in_range(room.used, 9 * MIB, 10 * MIB); /* an eighth of what it leaves free */
+    assert_in_range(room.pool.used, 9 * MIB, 10 * MIB); /* an eighth of what it leaves free */
     assert_int_equal(fetch_room_claim(&room, &other, 8, 10 * MIB, 10 * MIB, 0), 10 * MIB); /* waiting claims of another do not hold it up */
     /* What comes back goes to its next claim, oldest first. */
     unsigned had = 0;
@@ -71,7 +71,7 @@ static void in_turn_and_large_ones_too(void **state)
 {
     (void)state;
     struct fetch_room room;
-    fetch_room_init(&room, 10 * MIB);
+    fetch_room_init(&room, NULL, 10 * MIB);
     struct fetch_claim full = { 0 }, large = { 0 }, small[3] = { 0 };
     assert_int_equal(fetch_room_claim(&room, &full, 1, 8 * MIB, 8 * MIB, 0), 8 * MIB);
     assert_int_equal(fetch_room_claim(&room, &large, 2, 4 * MIB, 4 * MIB, 0), 0);
@@ -90,7 +90,7 @@ static void in_turn_and_large_ones_too(void **state)
     fetch_room_release(&room, &large);
     fetch_room_release(&room, &small[2]); /* one that waits may go as well */
     assert_null(fetch_room_next(&room, 2 * FETCH_ROOM_PASS_MS));
-    assert_int_equal(room.used, 0);
+    assert_int_equal(room.pool.used, 0);
     fetch_room_deinit(&room);
 }
 
@@ -98,7 +98,7 @@ static void larger_than_all_is_read_alone(void **state)
 {
     (void)state;
     struct fetch_room room;
-    fetch_room_init(&room, MIB);
+    fetch_room_init(&room, NULL, MIB);
     struct fetch_claim small = { 0 }, huge = { 0 };
     assert_true(fetch_room_claim(&room, &small, 1, 10, 10, 0) == 10);
     assert_int_equal(fetch_room_claim(&room, &huge, 2, 10 * MIB, 10 * MIB, 0), 0);

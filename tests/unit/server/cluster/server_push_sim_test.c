@@ -464,7 +464,7 @@ STORY(hanging_subscribers)
     }
     env_conn_close(&c->conn);
     run_ms(w, 1000);
-    CHECK(subscriptions(w) == 0 && w->nodes[l].node->shared.lanes[0]->fetch_room.used == 0);
+    CHECK(subscriptions(w) == 0 && w->nodes[l].node->shared.lanes[0]->fetch_room.pool.used == 0);
 }
 
 /* Who waits for memory is told that it is not forgotten. */
@@ -490,7 +490,7 @@ STORY(heartbeats_without_room)
     CHECK(pushed(c, sub, 1).next == 2);
     env_conn_close(&c->conn);
     run_ms(w, 100);
-    CHECK(subscriptions(w) == 0 && w->nodes[l].node->shared.lanes[0]->fetch_room.used == 0);
+    CHECK(subscriptions(w) == 0 && w->nodes[l].node->shared.lanes[0]->fetch_room.pool.used == 0);
 }
 
 static void stopped(void *arg) { env_stop(arg); }

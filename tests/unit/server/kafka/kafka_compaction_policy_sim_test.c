@@ -178,7 +178,7 @@ STORY(k14_a_pass_that_meets_a_deletion_keeps_nothing_older)
     write_keys(c, 0, 0, 10, 10);
     run_ms(w, 6000);
     struct compactor *x = find_compactor(w);
-    x->lane->compaction->has_pass = true; /* the next pass is planned, and then has to wait */
+    x->lane->compaction->passes.used = 1; /* the next pass is planned, and then has to wait */
     write_keys(c, 0, 1, 1, TOMBSTONE);
     write_keys(c, 0, 20, 1, 10);
     run_ms(w, 12000);
@@ -189,7 +189,7 @@ STORY(k14_a_pass_that_meets_a_deletion_keeps_nothing_older)
     trim.compacted = true;
     CHECK(request_code(dial(w, await_leader(w, NO_NODE)), FRAME_STREAM_TRIM, &trim) == 0);
     run_ms(w, 2000);
-    x->lane->compaction->has_pass = false;
+    x->lane->compaction->passes.used = 0;
     run_ms(w, 2000);
     CHECK(x->manifest.partitions->end == 12 && has_retained(c, 11, 1));
 }

@@ -262,7 +262,7 @@ STORY(many_readers_share_little_memory)
     }
     const struct fetch_room *memory = &w->nodes[0].node->shared.lanes[0]->fetch_room;
     for (unsigned i = 0, ms = 0; i < READERS; ms++, run_ms(w, 1)) {
-        CHECK(ms < 5000 && memory->used <= memory->max);
+        CHECK(ms < 5000 && memory->pool.used <= memory->pool.limit);
         const struct got *g = client_got(clients[i], clients[i]->correlation);
         if (g != NULL) {
             struct shard_reader *r = new_reader(0, SPARSE);
@@ -272,7 +272,7 @@ STORY(many_readers_share_little_memory)
         }
     }
     run_ms(w, 100);
-    CHECK(memory->used == 0);
+    CHECK(memory->pool.used == 0);
 }
 
 /* Stops a node while some of its reads of the copy are running and others are queued. */

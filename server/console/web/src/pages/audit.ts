@@ -15,6 +15,9 @@ interface Line {
   resource?: string;
   detail?: string;
   reason?: string;
+  content?: string;
+  content_bytes?: number;
+  content_offset?: number;
   count?: number;
   caller?: { kind?: string; account?: string; user?: string; source?: string; node?: number };
 }
@@ -30,6 +33,18 @@ const who = (c: Line["caller"]): string =>
 /** Shortens arn:aws:kinesis:us-east-1:000000000000:stream/orders to "stream/orders". */
 const short = (arn: string): string =>
   arn.startsWith("arn:") ? arn.split(":").slice(5).join(":") : arn === "*" ? "" : arn;
+
+function content(l: Line) {
+  if (!l.content) return null;
+  const from = l.content_offset ?? 0;
+  const to = from + new TextEncoder().encode(l.content).length;
+  const total = l.content_bytes ?? 0;
+  return [
+    h("pre", {}, l.content),
+    (from > 0 || to < total) &&
+      h("div.quiet", {}, `Bytes ${number(from + 1)} to ${number(to)} of ${number(total)}`),
+  ];
+}
 
 export function audit(where: Where): Page {
   const errorView = errorBanner();
@@ -66,6 +81,7 @@ export function audit(where: Where): Page {
                   h("code", {}, l.action),
                   l.count && ` ${number(l.count)} times`,
                   l.reason && h("div.quiet", {}, l.reason),
+                  content(l),
                 ],
               },
               {
@@ -107,7 +123,7 @@ export function audit(where: Where): Page {
         h(
           "span.quiet",
           {},
-          `Changes and denied requests received by node ${where.session.node}.`,
+          `Changes, sign-ins, SQL and denied requests on node ${where.session.node}.`,
           others.length > 0 && [
             " Other nodes keep their own logs: ",
             others.map((n, i) => [
