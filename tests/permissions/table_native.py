@@ -472,9 +472,7 @@ CLUSTER = [
         "quota_change",
         "sluice:ChangeQuotas *",
         lambda t: {"scope": "ACCOUNT", "account": t.account, "set": {"shards": 60000}},
-        cleanup=lambda t, _: t.native(
-            "quota_change", scope="ACCOUNT", account=t.account, unset=["shards"]
-        ),
+        cleanup=lambda t, _: t.native("quota_change", scope="ACCOUNT", unset=["shards"]),
         shared=True,
     ),
     native("config_list", "sluice:GetClusterStatus *", lambda t: {}),

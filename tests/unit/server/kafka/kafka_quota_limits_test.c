@@ -91,8 +91,11 @@ STORY(every_request_for_shards_is_limited)
     CHECK(try_creation(dial(w, 0), "@application", 1) == 0);
     CHECK(try_reshard(w, RESHARD(COUNT), 2) == 0 && find_stream(w, "s")->n_open == 2);
     unsigned refused = 0; /* one partition is idle, and a write would give it a shard */
-    for (uint32_t partition = 0; partition < 3; partition++) {
-        refused += try_reshard(w, RESHARD(KAFKA_WRITE), partition) == SLUICE_E_LIMIT;
+    for (int32_t partition = 0; partition < 3; partition++) {
+        struct test_batch b = numbered(0, 1);
+        b.partition = partition;
+        b.timeout_ms = 4000;
+        refused += produce(c, b)->error_code != 0;
     }
     CHECK(refused == 1 && find_stream(w, "s")->n_open == 2);
     CHECK(delete_topic(c, "s", NULL) == 0 && create_topic(c, "t", 1) == 0);
@@ -167,6 +170,15 @@ STORY(a_quota_belongs_to_its_user)
     CHECK(set_quota(admin, QUOTA_OF_USER, "ann", QUOTA_SHARDS, QUOTA_UNLIMITED) == 0);
     CHECK(try_creation(ann, "b", 1) == 0 && strcmp(find_stream(w, "b")->creator, "ann") == 0);
 
+    Sluice__AccessChange strip = SLUICE__ACCESS_CHANGE__INIT;
+    strip.user = TEXT("ann");
+    strip.kind = SLUICE__ACCESS_CHANGE__KIND__KEY_DELETE;
+    strip.access_key = TEXT(key.id);
+    CHECK(request_code(admin, FRAME_ACCESS_CHANGE, &strip) == 0);
+    strip.kind = SLUICE__ACCESS_CHANGE__KIND__DETACH;
+    strip.access_key = TEXT("");
+    strip.policy = TEXT("streams");
+    CHECK(request_code(admin, FRAME_ACCESS_CHANGE, &strip) == 0);
     user_change(admin, SLUICE__ACCESS_CHANGE__KIND__USER_DELETE, "ann");
     const struct quota_subject who = {QUOTA_OF_USER, "000000000000", "ann"};
     CHECK(quota_state_effective(w->nodes[0].node->map->access, who).of[QUOTA_SHARDS] == 2);
