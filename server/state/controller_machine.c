@@ -408,6 +408,7 @@ static void dispatch(struct controller_machine *m, const struct controller_entry
         if (machine_node(m, e->chronicle.node) == NULL) {
             r->code = SLUICE_E_NOT_FOUND;
         } else {
+            m->chronicle.by_account = m->level >= FEATURE_LEVEL_ACCOUNT_SHARES;
             history_apply_report(&m->chronicle, &e->chronicle, m->time_ms);
         }
         break;

@@ -33,6 +33,7 @@ void machine_usage_time(struct controller_machine *m)
 {
     if (m->usage != NULL) {
         uint64_t hour = m->usage->time_ms / usage_hour_ms(m->usage);
+        m->usage->by_account = m->level >= FEATURE_LEVEL_ACCOUNT_SHARES;
         usage_ledger_time(m->usage, m->time_ms);
         if (m->level >= FEATURE_LEVEL_USAGE_LIMIT &&
             m->usage->time_ms / usage_hour_ms(m->usage) != hour) {

@@ -171,18 +171,54 @@ void history_evict(struct metric_history *h, const bool *eligible, uint32_t coun
     h->n = kept;
 }
 
-static void enforce_limits(struct metric_history *h, uint64_t now_ms)
+static void shrink_to(struct metric_history *h, uint64_t bytes_max, uint64_t series_max,
+                      uint64_t now_ms)
 {
-    uint64_t limit = HISTORY_BYTES_MAX;
-    drop_expired_series(h, now_ms);
+    uint64_t limit = bytes_max;
     for (unsigned shares = SHARES; shares > 0 && history_bytes(h) > limit;
          shares = shares * 3 / 4) {
         drop_old_rows(h, now_ms, shares);
         /* go below the limit, so that this is not repeated immediately */
-        limit = HISTORY_BYTES_MAX / SLACK * (SLACK - 1);
+        limit = bytes_max / SLACK * (SLACK - 1);
+    }
+    while (h->n > series_max || history_bytes(h) > bytes_max) {
+        history_evict(h, NULL, h->n / SLACK + 1);
+    }
+}
+
+/* Returns a view of the series of the account that has most of them, or most bytes. */
+static struct metric_history find_heaviest_account(const struct metric_history *h, bool by_count)
+{
+    struct metric_history heaviest = {.v = h->v};
+    uint64_t most = 0;
+    for (uint32_t i = 0; i < h->n;) {
+        struct metric_history account = {.v = h->v + i};
+        const char *first = h->v[i]->key;
+        const size_t prefix = strcspn(first, "\x1f") + 1;
+        for (; i < h->n && strncmp(h->v[i]->key, first, prefix) == 0; i++) {
+            account.n++;
+        }
+        const uint64_t weight = by_count ? account.n : history_bytes(&account);
+        heaviest = weight > most ? account : heaviest;
+        most = max_u64(most, weight);
+    }
+    return heaviest;
+}
+
+static void enforce_limits(struct metric_history *h, uint64_t now_ms)
+{
+    drop_expired_series(h, now_ms);
+    if (!h->by_account) {
+        shrink_to(h, HISTORY_BYTES_MAX, HISTORY_SERIES_MAX, now_ms);
+        return;
     }
     while (h->n > HISTORY_SERIES_MAX || history_bytes(h) > HISTORY_BYTES_MAX) {
-        history_evict(h, NULL, h->n / SLACK + 1);
+        const bool by_count = h->n > HISTORY_SERIES_MAX;
+        struct metric_history account = find_heaviest_account(h, by_count);
+        const uint32_t before = account.n, end = (uint32_t)(account.v - h->v) + before;
+        shrink_to(&account, history_bytes(&account) - !by_count, before - by_count, now_ms);
+        memmove(account.v + account.n, h->v + end, (h->n - end) * sizeof(void *));
+        h->n -= before - account.n;
     }
 }
 

@@ -4,7 +4,8 @@
  *
  * Each data point is added to a 1-minute, a 5-minute and a 1-hour row, which are retained as
  * history_tiers specifies. Above HISTORY_BYTES_MAX or HISTORY_SERIES_MAX, the oldest rows are
- * dropped early, and then the least recently written metrics.
+ * dropped early, and then the least recently written metrics. From FEATURE_LEVEL_ACCOUNT_SHARES,
+ * only the account that has most loses any.
  *
  * A node numbers its reports from 1 in each incarnation and sends them one at a time, so a
  * duplicate report is counted only once. */
@@ -43,6 +44,7 @@ struct metric_history {
     uint32_t n, cap;
     struct history_reporter *heard; /* sorted by node id */
     uint32_t n_heard;
+    bool by_account; /* the owner sets it before each report; it is not stored */
 };
 
 /* A node's report of data points, grouped by key. Each point is encoded as:

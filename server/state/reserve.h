@@ -7,7 +7,7 @@
 
 #include <stdint.h>
 
-enum { FEATURE_LEVEL_RESERVE = 15 };
+enum { FEATURE_LEVEL_RESERVE = 15, FEATURE_LEVEL_ACCOUNT_SHARES = 15 };
 
 enum reserve_tier {
     RESERVE_NONE = 0,
@@ -20,6 +20,13 @@ enum reserve_tier {
 static inline uint64_t reserve_limit(uint64_t limit, enum reserve_tier tier)
 {
     return limit + limit / 8 * tier;
+}
+
+/* Returns the part of a limit that users share (server/control/controller_pools.h). The rest is for
+ * administrators. */
+static inline uint64_t reserve_shared_limit(uint64_t limit)
+{
+    return limit - limit / 16;
 }
 
 /* Returns the highest tier that a feature level permits. */

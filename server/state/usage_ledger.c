@@ -3,6 +3,7 @@
 
 #include "proto/base.h"
 #include "proto/util/array.h"
+#include "proto/util/fair_pool.h"
 #include "proto/util/lower_bound.h"
 #include "server/state/reshard_plan.h"
 #include "server/state/usage_merge.h"
@@ -140,14 +141,47 @@ static bool subject_is_expired(const struct usage_ledger *l, const struct usage_
            s->days.rows == 0 && usage_row_empty(&s->now);
 }
 
+static uint64_t subject_bytes(const struct usage_subject *s)
+{
+    return SUBJECT_BYTES + s->hours.len + s->days.len + s->n_heard * REPORTER_BYTES;
+}
+
+/* Returns a malloc'ed array that is true for the subjects that the size limit must not affect. */
+static bool *find_spared_subjects(const struct usage_ledger *l, bool over_limit)
+{
+    bool *spared = xcalloc(l->n + 1, sizeof *spared);
+    if (!l->by_account || !over_limit) {
+        return spared;
+    }
+    struct fair_pool pool = {0};
+    struct fair_share **shares = xcalloc(l->n + 1, sizeof(void *));
+    uint64_t n_accounts = 0;
+    for (uint32_t i = 0; i < l->n; i++) {
+        char account[TENANT_ACCOUNT_SIZE] = "";
+        strncat(account, l->subjects[i]->account, sizeof account - 1);
+        const uint64_t bytes = subject_bytes(l->subjects[i]);
+        shares[i] = fair_pool_take(&pool, &(struct tenant){account, "all", false}, bytes);
+        n_accounts += shares[i]->held == bytes;
+    }
+    for (uint32_t i = 0; i < l->n; i++) {
+        spared[i] = shares[i]->held * n_accounts <= USAGE_BYTES_MAX;
+    }
+    free(shares);
+    fair_pool_deinit(&pool);
+    return spared;
+}
+
 static void apply_retention(struct usage_ledger *l, uint64_t hours_days, uint64_t days)
 {
+    bool *spared = find_spared_subjects(l, hours_days < USAGE_HOURS_DAYS);
     uint64_t today = l->time_ms / usage_hour_ms(l) / DAY_HOURS;
     uint32_t kept = 0;
     for (uint32_t i = 0; i < l->n; i++) {
         struct usage_subject *s = l->subjects[i];
-        roll_up_days(s, days_before(today, hours_days));
-        usage_series_drop(&s->days, days_before(today, days));
+        if (!spared[i]) {
+            roll_up_days(s, days_before(today, hours_days));
+            usage_series_drop(&s->days, days_before(today, days));
+        }
         if (s->ended_ms != 0 && l->time_ms - s->ended_ms > USAGE_LATE_MS) {
             free(s->heard);
             s->heard = NULL;
@@ -159,6 +193,7 @@ static void apply_retention(struct usage_ledger *l, uint64_t hours_days, uint64_
             l->subjects[kept++] = s;
         }
     }
+    free(spared);
     l->n = kept;
     if (days < USAGE_DAYS) {
         l->lost_day = max_u64(l->lost_day, days_before(today, days));
@@ -169,8 +204,7 @@ uint64_t usage_ledger_bytes(const struct usage_ledger *l)
 {
     uint64_t bytes = 0;
     for (uint32_t i = 0; i < l->n; i++) {
-        const struct usage_subject *s = l->subjects[i];
-        bytes += SUBJECT_BYTES + s->hours.len + s->days.len + s->n_heard * REPORTER_BYTES;
+        bytes += subject_bytes(l->subjects[i]);
     }
     return bytes;
 }
@@ -210,16 +244,18 @@ void usage_ledger_time(struct usage_ledger *l, uint64_t now_ms)
 /* Drops the subjects that were deleted before before_ms. */
 static void drop_deleted(struct usage_ledger *l, uint64_t before_ms)
 {
+    bool *spared = find_spared_subjects(l, true);
     uint32_t kept = 0;
     for (uint32_t i = 0; i < l->n; i++) {
         struct usage_subject *s = l->subjects[i];
-        if (s->ended_ms != 0 && s->ended_ms < before_ms && !usage_is_merged(s)) {
+        if (s->ended_ms != 0 && s->ended_ms < before_ms && !usage_is_merged(s) && !spared[i]) {
             l->lost_day = max_u64(l->lost_day, s->ended_ms / usage_hour_ms(l) / DAY_HOURS + 1);
             usage_subject_free(s);
         } else {
             l->subjects[kept++] = s;
         }
     }
+    free(spared);
     l->n = kept;
 }
 

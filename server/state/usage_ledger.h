@@ -6,7 +6,8 @@
  * since that incarnation's previous report, so duplicate or late reports change nothing.
  *
  * Hourly rows are kept for USAGE_HOURS_DAYS days, then daily (UTC) rows for USAGE_DAYS. Above
- * USAGE_BYTES_MAX, hours are rolled up into days earlier, and then the oldest days are dropped. */
+ * USAGE_BYTES_MAX, hours are rolled up into days earlier, and then the oldest days are dropped.
+ * From FEATURE_LEVEL_ACCOUNT_SHARES, that spares the accounts within an equal share of the limit. */
 #ifndef SLUICE_USAGE_LEDGER_H
 #define SLUICE_USAGE_LEDGER_H
 
@@ -54,6 +55,7 @@ struct usage_ledger {
     uint64_t lost_day; /* days before this one were dropped because of the size limit; 0 if none */
     struct usage_subject **subjects; /* sorted by key */
     uint32_t n, cap;
+    bool by_account; /* the owner sets it before the clock advances; it is not stored */
 };
 
 struct usage_ledger *usage_ledger_new(uint32_t scale, uint64_t now_ms);

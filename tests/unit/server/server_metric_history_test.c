@@ -186,6 +186,35 @@ static void has_bounds(void **state)
     metric_history_deinit(&h);
 }
 
+/* Short names exceed the number of series, and long ones the bytes. */
+static void an_account_evicts_only_its_own_metrics(void **state)
+{
+    (void)state;
+    for (int width = 5; width < 2000; width += 1200) {
+        struct metric_history h = {.by_account = true};
+        report_point(&h, 1, "quiet", began_ms, 1, began_ms);
+        const uint64_t now_ms = began_ms + 100 * HISTORY_MINUTE_MS;
+        struct out_buffer points = {0};
+        struct history_point last = {0};
+        for (unsigned i = 0; i < HISTORY_SERIES_MAX; i++) {
+            char metric[HISTORY_KEY_MAX], key[HISTORY_KEY_MAX + 1];
+            snprintf(metric, sizeof metric, "%0*u", width, i);
+            make_key(metric, key);
+            key[0] = '0'; /* the account */
+            history_point_encode(&last, key,
+                                 &(struct history_row){now_ms / HISTORY_MINUTE_MS, {1, 1, 1, 1}},
+                                 &points);
+        }
+        history_apply_report(&h, &(struct history_report){1, 7, 2, points.data, points.len},
+                             now_ms);
+        assert_in_range(h.n, HISTORY_SERIES_MAX / 2, HISTORY_SERIES_MAX);
+        assert_true(history_bytes(&h) <= HISTORY_BYTES_MAX);
+        assert_true(h.v[h.n - 1]->key[0] == '1' && h.v[h.n - 1]->tiers[0].n == 1);
+        free(points.data);
+        metric_history_deinit(&h);
+    }
+}
+
 static void names(void **state)
 {
     (void)state;
@@ -280,6 +309,7 @@ int main(void)
     const struct CMUnitTest tests[] = {cmocka_unit_test(adds_up),
                                        cmocka_unit_test(gets_old),
                                        cmocka_unit_test(has_bounds),
+                                       cmocka_unit_test(an_account_evicts_only_its_own_metrics),
                                        cmocka_unit_test(names),
                                        cmocka_unit_test(restores_rows_of_any_time),
                                        cmocka_unit_test(restores_sums_that_overflowed),

@@ -471,6 +471,23 @@ static void many_deletions_in_a_day_are_bounded(void **state)
     usage_ledger_free(l);
 }
 
+static void a_full_ledger_spares_a_small_account(void **state)
+{
+    (void)state;
+    struct usage_ledger *l = make_busy_ledger(2, 10);
+    l->by_account = true;
+    l->subjects[0]->account[0] = '9';
+    struct map_stream s = {.id = {0xff}, .name = "s", .settings.retention_hours = 24};
+    snprintf(s.account, sizeof s.account, "%s", l->subjects[1]->account);
+    for (uint32_t i = 0; i < 200000; i++) {
+        put_u32(s.id + 1, __builtin_bswap32(i)); /* ascending, so that no subject is moved */
+        usage_ledger_stream(l, s.id, &s);
+    }
+    usage_ledger_time(l, l->time_ms + HOUR);
+    assert_true(l->subjects[0]->hours.rows >= 10 * DAY && l->subjects[1]->hours.rows < 3 * DAY);
+    usage_ledger_free(l);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -483,6 +500,7 @@ int main(void)
         cmocka_unit_test(deletions_have_their_golden_bytes),
         cmocka_unit_test(a_thousand_busy_streams_fit),
         cmocka_unit_test(the_ledger_is_bounded),
+        cmocka_unit_test(a_full_ledger_spares_a_small_account),
         cmocka_unit_test(many_deletions_in_a_day_are_bounded),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
