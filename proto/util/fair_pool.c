@@ -167,6 +167,17 @@ void fair_pool_release(struct fair_pool *pool, struct fair_share *share, uint64_
     }
 }
 
+void fair_pool_clear(struct fair_pool *pool)
+{
+    for (size_t i = 0; pool->used > 0 && i < pool->shares.cap; i++) {
+        struct fair_share *share = pool->shares.slots[i].value;
+        if (share != NULL) {
+            share->held = 0;
+        }
+    }
+    pool->used = 0;
+}
+
 const struct fair_share *fair_pool_find_heaviest(const struct fair_pool *pool)
 {
     const struct fair_share *heaviest = NULL;

@@ -4,6 +4,7 @@
 #include "proto/error.h"
 #include "proto/frame.h"
 #include "proto/internal_stream.h"
+#include "server/access/tenant.h"
 #include "server/kafka/groups/requests.h"
 #include "server/kafka/protocol/operations.h"
 
@@ -65,6 +66,9 @@ bool kafka_group_passes_check(const struct kafka_group_caller *c, enum kafka_gro
     const struct rights rights = lane_rights(c->lane);
     struct rights_asked asked;
     char reason[ERR_MAX];
+    if (check == KAFKA_CHECK_ADMINISTRATOR) {
+        return caller_is_administrator(&rights, c->caller);
+    }
     if (check == KAFKA_CHECK_LISTED_GROUP) {
         return rights_kafka_group(&rights, c->caller, KAFKA_GROUP_DESCRIBE, c->account, name,
                                   &asked, reason) == 0;

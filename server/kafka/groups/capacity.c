@@ -9,19 +9,19 @@
 #include "server/kafka/groups/capacity.h"
 
 #include "server/kafka/groups/group_format.h"
+#include "server/kafka/groups/shares.h"
 #include "server/shard/items.h"
 
 enum {
     EVICT_ABOVE_BYTES = 20 << 20,
-    UNRESERVED_BYTES = 21 << 20,
-    TABLE_BYTES_MAX = UNRESERVED_BYTES + KAFKA_GROUP_BYTES_MAX,
+    UNRESERVED_BYTES = KAFKA_TABLE_BYTES_MAX - KAFKA_GROUP_BYTES_MAX,
     EVICT_ABOVE_GROUPS = 7000,
-    UNRESERVED_GROUPS = 7168,
-    TABLE_GROUPS_MAX = 8192 /* their names fit one reply */
+    UNRESERVED_GROUPS = 7168
 };
 
 _Static_assert(KAFKA_GROUPS_BYTES_MAX + (1 << 20) <= ITEMS_BYTES_MAX, "the items fit");
-_Static_assert(TABLE_BYTES_MAX / 4 * 5 <= ITEMS_KAFKA_BYTES_MAX, "partitions are undercharged");
+_Static_assert(KAFKA_TABLE_BYTES_MAX / 4 * 5 <= ITEMS_KAFKA_BYTES_MAX,
+               "partitions are undercharged");
 
 /* ---- sizes ---- */
 
@@ -37,6 +37,7 @@ void kafka_group_resize(struct kafka_group *g, size_t old_bytes, size_t new_byte
     g->table->bytes -= g->charged_bytes;
     g->charged_bytes = max_u64(storage_cost(g, g->bytes), g->stored_bytes);
     g->table->bytes += g->charged_bytes;
+    kafka_group_count(g, g->charged_bytes + g->offset_bytes);
 }
 
 void kafka_group_mark_stored(struct kafka_group *g)
@@ -60,6 +61,7 @@ void kafka_group_resize_offsets(struct kafka_group *g, size_t old_bytes, size_t 
     g->offset_bytes = g->offset_bytes + new_bytes - old_bytes;
     g->table->bytes = g->table->bytes + new_bytes - old_bytes;
     count_guaranteed(g, 1);
+    kafka_group_count(g, g->charged_bytes + g->offset_bytes);
 }
 
 void kafka_groups_extend(struct kafka_groups *t)
@@ -80,8 +82,8 @@ static bool table_fits(const struct kafka_groups *t, size_t bytes, bool uses_res
     if (!t->extended) {
         return t->groups.n <= KAFKA_GROUPS_MAX && t->bytes + bytes <= KAFKA_GROUPS_BYTES_MAX;
     }
-    return t->groups.n <= (uses_reserve ? TABLE_GROUPS_MAX : UNRESERVED_GROUPS) &&
-           t->bytes + bytes <= (uses_reserve ? TABLE_BYTES_MAX : UNRESERVED_BYTES);
+    return t->groups.n <= (uses_reserve ? KAFKA_TABLE_GROUPS_MAX : UNRESERVED_GROUPS) &&
+           t->bytes + bytes <= (uses_reserve ? KAFKA_TABLE_BYTES_MAX : UNRESERVED_BYTES);
 }
 
 bool kafka_group_fits(const struct kafka_group *g, size_t old_bytes, size_t new_bytes)
@@ -89,7 +91,8 @@ bool kafka_group_fits(const struct kafka_group *g, size_t old_bytes, size_t new_
     size_t bytes = g->bytes + new_bytes - old_bytes;
     size_t growth = max_u64(storage_cost(g, bytes), g->charged_bytes) - g->charged_bytes;
     return new_bytes <= old_bytes ||
-           (bytes <= KAFKA_GROUP_BYTES_MAX && table_fits(g->table, growth, true));
+           (bytes <= KAFKA_GROUP_BYTES_MAX && table_fits(g->table, growth, true) &&
+            kafka_group_fits_share(g, growth, true));
 }
 
 static bool can_guarantee_more(const struct kafka_groups *t)
@@ -118,7 +121,8 @@ bool kafka_group_admit_offsets(struct kafka_group *g, size_t bytes)
     bool uses_reserve = tenure == KAFKA_TENURE_GUARANTEED
                             ? g->table->guaranteed_bytes + bytes <= UNRESERVED_BYTES
                             : g->members.n > 0;
-    if (!table_fits(g->table, bytes, uses_reserve)) {
+    if (!table_fits(g->table, bytes, uses_reserve) ||
+        !kafka_group_fits_share(g, bytes, g->members.n > 0)) {
         return false;
     }
     set_tenure(g, tenure);
@@ -183,13 +187,23 @@ static bool is_crowded(const struct kafka_groups *t)
     return t->bytes > EVICT_ABOVE_BYTES || t->groups.n > EVICT_ABOVE_GROUPS;
 }
 
+/* A group with a creator yields only if that user is short of capacity. */
+static bool must_yield(const struct kafka_group *g)
+{
+    return is_evictable(g) &&
+           (g->bytes_share != NULL ? kafka_group_nears_share(g) : is_crowded(g->table));
+}
+
 void kafka_groups_evict(struct kafka_groups *t)
 {
-    if (!is_crowded(t)) {
+    if (!is_crowded(t) && !kafka_groups_near_share(t)) {
         return;
     }
-    struct kafka_group_list idle = rank_groups(t, is_evictable);
-    for (size_t i = 0; i < idle.n && is_crowded(t); i++) {
+    struct kafka_group_list idle = rank_groups(t, must_yield);
+    for (size_t i = 0; i < idle.n; i++) {
+        if (!must_yield(idle.at[i])) {
+            continue;
+        }
         kafka_group_report(idle.at[i], KAFKA_EVENT_EVICTED, NULL);
         kafka_group_delete(idle.at[i]);
     }

@@ -10,6 +10,8 @@
 #include "server/kafka/groups/events.h"
 #include "server/kafka/groups/items.h"
 #include "server/kafka/groups/lag.h"
+#include "server/kafka/groups/shares.h"
+#include "server/lane/lane_pools.h"
 #include "server/shard/shard_trim.h"
 #include "server/tiering/store/lane_store.h"
 
@@ -31,9 +33,10 @@ struct kafka_coordinator {
     uint64_t term;
     struct kafka_groups *table;       /* NULL: not loaded */
     struct kafka_group_ops measuring; /* queries that wait for their lag */
-    struct kafka_group_ops waiting;   /* for the next batch */
-    unsigned n_measuring, n_waiting;
-    size_t request_bytes;
+    struct fair_queue waiting;        /* for the next batch */
+    unsigned n_measuring;
+    struct fair_pool queued, request_bytes;
+    struct kafka_group_pools table_pools;
     bool busy; /* a batch is in flight */
     bool expiry_due;
     struct kafka_group_list writes; /* of the batch */
@@ -56,6 +59,14 @@ static struct kafka_coordinator_request *pop_request(struct kafka_group_ops *ops
     return container_of(op, struct kafka_coordinator_request, op);
 }
 
+static struct kafka_coordinator_request *pop_waiting(struct kafka_coordinator *c)
+{
+    struct kafka_coordinator_request *q =
+        container_of(fair_queue_pop(&c->waiting), struct kafka_coordinator_request, turn);
+    fair_pool_release(&c->queued, q->queue_share, 1);
+    return q;
+}
+
 /* Sending a reply can admit new requests, so the list is emptied first. */
 static void reply_to_all(struct kafka_coordinator *c, struct kafka_group_ops *list, int code)
 {
@@ -63,7 +74,7 @@ static void reply_to_all(struct kafka_coordinator *c, struct kafka_group_ops *li
     STAILQ_CONCAT(&ops, list);
     while (!STAILQ_EMPTY(&ops)) {
         struct kafka_coordinator_request *q = pop_request(&ops);
-        c->request_bytes -= q->native->message_len;
+        fair_pool_release(&c->request_bytes, q->bytes_share, q->native->message_len);
         kafka_lag_cancel(q->lag);
         kafka_coordinator_request_reply(q, c->shard, code);
     }
@@ -71,9 +82,14 @@ static void reply_to_all(struct kafka_coordinator *c, struct kafka_group_ops *li
 
 static void reject_waiting(struct kafka_coordinator *c, int code)
 {
-    STAILQ_CONCAT(&c->waiting, &c->measuring);
-    c->n_waiting = c->n_measuring = 0;
-    reply_to_all(c, &c->waiting, code);
+    struct kafka_group_ops all = STAILQ_HEAD_INITIALIZER(all);
+    while (c->waiting.n > 0) {
+        struct kafka_coordinator_request *q = pop_waiting(c);
+        STAILQ_INSERT_TAIL(&all, &q->op, next);
+    }
+    STAILQ_CONCAT(&all, &c->measuring);
+    c->n_measuring = 0;
+    reply_to_all(c, &all, code);
 }
 
 /* ---- the table ---- */
@@ -132,6 +148,7 @@ static int load_table(struct kafka_coordinator *c, const char *account)
     t->now_ms = env_now_ms(c->shard->lane->env);
     t->report = kafka_event_log_report;
     t->report_arg = &c->events;
+    t->pools = &c->table_pools;
     struct kafka_item_reader reader = {.shard = c->shard, .last.key = (const uint8_t *)""};
     bool valid = kafka_groups_load(t, read_next_item, &reader);
     free(reader.decrypted);
@@ -188,7 +205,7 @@ static void finish_batch(struct kafka_coordinator *c, int code)
     }
     c->busy = false;
     schedule_tick(c);
-    if (c->n_waiting > 0) {
+    if (c->waiting.n > 0) {
         start_batch(c);
     }
 }
@@ -235,8 +252,8 @@ static void propose_next_entry(struct kafka_coordinator *c)
 static void apply_batch(struct kafka_coordinator *c)
 {
     struct kafka_groups *t = c->table;
-    for (size_t bytes = 0; c->n_waiting > 0 && bytes < REPLY_BYTES_MAX; c->n_waiting--) {
-        struct kafka_coordinator_request *q = pop_request(&c->waiting);
+    for (size_t bytes = 0; c->waiting.n > 0 && bytes < REPLY_BYTES_MAX;) {
+        struct kafka_coordinator_request *q = pop_waiting(c);
         kafka_coordinator_request_apply(q, t);
         bytes += q->op.arena.total + q->op.encoded.len;
     }
@@ -296,7 +313,10 @@ static void on_role_change(struct shard_above *above)
 static void on_shard_closed(struct shard_above *above)
 {
     struct kafka_coordinator *c = container_of(above, struct kafka_coordinator, above);
-    sluice_assert(!c->busy && c->table == NULL && c->request_bytes == 0);
+    sluice_assert(!c->busy && c->table == NULL && c->request_bytes.used == 0);
+    fair_pool_deinit(&c->queued);
+    fair_pool_deinit(&c->request_bytes);
+    kafka_group_pools_deinit(&c->table_pools);
     env_timer_close(&c->timer);
     free(c);
 }
@@ -326,7 +346,10 @@ static struct kafka_coordinator *open_coordinator(struct shard *s)
     c->events.lane = s->lane;
     c->term = s->term;
     STAILQ_INIT(&c->measuring);
-    STAILQ_INIT(&c->waiting);
+    fair_pool_init(&c->queued, &s->lane->pools, "kafka_group_requests", WAITING_MAX);
+    fair_pool_init(&c->request_bytes, &s->lane->pools, "kafka_group_request_bytes",
+                   REQUEST_BYTES_MAX);
+    kafka_group_pools_init(&c->table_pools, &s->lane->pools);
     s->above = &c->above;
     return c;
 }
@@ -366,8 +389,9 @@ void kafka_coordinators_tick(struct lane *l)
 
 static void enqueue(struct kafka_coordinator *c, struct kafka_coordinator_request *q)
 {
-    STAILQ_INSERT_TAIL(&c->waiting, &q->op, next);
-    c->n_waiting++;
+    const struct tenant tenant = tenant_of_caller(q->native->caller);
+    q->queue_share = fair_pool_take(&c->queued, &tenant, 1);
+    fair_queue_push(&c->waiting, &q->turn, &tenant);
     start_batch(c);
 }
 
@@ -384,7 +408,8 @@ static void on_query_lag(void *arg)
 static void admit(struct kafka_coordinator *c, struct kafka_coordinator_request *q)
 {
     q->coordinator = c;
-    c->request_bytes += q->native->message_len;
+    const struct tenant tenant = tenant_of_caller(q->native->caller);
+    q->bytes_share = fair_pool_take(&c->request_bytes, &tenant, q->native->message_len);
     if (q->message->query != NULL && c->n_measuring < MEASURING_MAX && prepare_table(c) == 0) {
         const struct kafka_lag_options options = {.lane = c->shard->lane,
                                                   .table = c->table,
@@ -402,6 +427,20 @@ static void admit(struct kafka_coordinator *c, struct kafka_coordinator_request 
     }
 }
 
+/* Returns false if the request has been refused. */
+static bool check_share(struct request *r, struct fair_pool *pool, uint64_t n)
+{
+    if (lane_pool_admits(r->at, pool, r->caller, n)) {
+        return true;
+    }
+    char err[ERR_MAX];
+    err_set(err, "%s has used their share of the pool %s",
+            r->caller->user[0] != '\0' ? r->caller->user : "the caller", pool->name);
+    pool->refusals++;
+    request_error(r, SLUICE_E_BUSY, err, 0, RETRY_AFTER_MS);
+    return false;
+}
+
 static void serve_request(struct shard *s, struct request *r)
 {
     if (!shard_request_ok(s, r)) {
@@ -412,9 +451,8 @@ static void serve_request(struct shard *s, struct request *r)
         shard_not_leader(s, r);
         return;
     }
-    if (c->n_waiting >= WAITING_MAX ||
-        (r->message_len > SMALL_REQUEST_BYTES && c->request_bytes > REQUEST_BYTES_MAX)) {
-        request_error(r, SLUICE_E_BUSY, NULL, 0, RETRY_AFTER_MS);
+    if (!check_share(r, &c->queued, 1) || (r->message_len > SMALL_REQUEST_BYTES &&
+                                           !check_share(r, &c->request_bytes, r->message_len))) {
         return;
     }
     struct kafka_coordinator_request *q =

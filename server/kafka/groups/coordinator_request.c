@@ -3,6 +3,7 @@
 
 #include "proto/unpack.h"
 #include "server/access/delegation.h"
+#include "server/access/tenant.h"
 #include "server/kafka/groups/requests.h"
 #include "server/kafka/groups/offsets.h"
 #include "server/kafka/groups/summary.h"
@@ -80,6 +81,7 @@ struct kafka_coordinator_request *kafka_coordinator_request_open(struct request 
     arena_init(&q->op.arena, SIZE_MAX);
     memcpy(q->account, own->account, sizeof q->account);
     q->op.allows = allows;
+    q->op.user = tenant_of_caller(r->caller).user;
     q->native = r;
     q->caller = (struct kafka_group_caller){r->at, r->caller, q->account};
     q->message = sluice__kafka_coordinate__unpack(unpack_memory(), r->message_len, r->message);

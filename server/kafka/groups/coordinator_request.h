@@ -2,6 +2,7 @@
 #ifndef SLUICE_KAFKA_GROUPS_COORDINATOR_REQUEST_H
 #define SLUICE_KAFKA_GROUPS_COORDINATOR_REQUEST_H
 
+#include "proto/util/fair_queue.h"
 #include "server/kafka/groups/authorize.h"
 #include "server/shard/shard.h"
 #include "sluice.pb-c.h"
@@ -19,6 +20,8 @@ struct kafka_coordinator_request {
     /* The coordinator's fields. */
     struct kafka_coordinator *coordinator;
     struct kafka_lag_run *lag;
+    struct fair_entry turn;
+    struct fair_share *queue_share, *bytes_share;
 };
 
 /* Decodes and authorizes a request for the hidden stream `own`. Returns NULL if it was refused. */

@@ -13,16 +13,24 @@ void kafka_event_log_report(void *arg, const struct kafka_group *g, enum kafka_g
     struct lane *l = events->lane;
     const struct kafka_groups *t = g->table;
     bool undecided = event == KAFKA_EVENT_UNDECIDED, evicted = event == KAFKA_EVENT_EVICTED;
+    bool over_share = event == KAFKA_EVENT_OVER_SHARE;
     l->metrics.kafka_patterns_undecided_total += undecided;
     l->metrics.kafka_groups_expired_total += event == KAFKA_EVENT_EXPIRED;
     l->metrics.kafka_groups_evicted_total += evicted;
     l->metrics.kafka_offsets_evicted_total += evicted ? g->offsets.n : 0;
-    if (!log_limit_ok(&events->limits[event], t->now_ms, undecided ? 1 : DELETIONS_PER_PERIOD,
-                      LOG_PERIOD_MS)) {
+    if (!log_limit_ok(&events->limits[event], t->now_ms,
+                      undecided || over_share ? 1 : DELETIONS_PER_PERIOD, LOG_PERIOD_MS)) {
         return;
     }
     char name[KAFKA_GROUP_NAME_MAX + 1];
     log_quoted(name, sizeof name, g->name);
+    if (over_share) {
+        log_warn(&l->log,
+                 "a Kafka consumer group cannot grow: its creator has used their share of "
+                 "the pool kafka_groups or kafka_group_bytes",
+                 "account=%s group=\"%s\" user=%s", t->account, name, g->creator);
+        return;
+    }
     if (undecided) {
         log_warn(&l->log, "a subscription pattern takes too many steps for a topic, and skips it",
                  "account=%s group=\"%s\" topic=%s", t->account, name, topic);

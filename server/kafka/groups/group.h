@@ -127,6 +127,11 @@ struct kafka_group {
     struct kafka_group_row *lags;
     size_t n_lags;
     uint64_t lag_ms; /* 0: there was a commit since */
+
+    /* For shares.h. */
+    char *creator; /* NULL: unknown */
+    struct fair_share *groups_share, *bytes_share;
+    size_t counted_bytes;
 };
 
 void kafka_group_list_insert(struct kafka_group_list *list, size_t index, void *element);

@@ -4,11 +4,13 @@
 
 #include "server/kafka/groups/capacity.h"
 #include "server/kafka/groups/consumer.h"
+#include "server/kafka/groups/shares.h"
 #include "server/shard/items.h"
 
 enum {
     VERSION_WHOLE = 1,
     VERSION_PAGED = 2,
+    HAS_CREATOR = 0x80,       /* a flag in the tenure */
     UNPAGED_BYTES_MAX = 4096, /* a smaller group is cheaper as one item */
     PROFILES_PER_PAGE = 4,
     STATES_PER_PAGE = 8,
@@ -68,7 +70,10 @@ static void encode_head(const struct kafka_group *g, int version, struct out_buf
     kafka_item_write_string(out, g->protocol_type);
     kafka_item_write_string(out, g->protocol);
     if (version == VERSION_PAGED) {
-        out_u8(out, (uint8_t)g->tenure);
+        out_u8(out, (uint8_t)(g->tenure | (g->creator != NULL ? HAS_CREATOR : 0)));
+        if (g->creator != NULL) {
+            kafka_item_write_string(out, g->creator);
+        }
     }
     out_u32(out, (uint32_t)g->members.n);
 }
@@ -273,6 +278,19 @@ static bool group_is_consistent(const struct kafka_group *g)
            (g->state <= KAFKA_CLASSIC_PREPARING || g->leader != NULL);
 }
 
+static void decode_tenure(struct kafka_group *g, struct cursor *c)
+{
+    const uint8_t tenure = cursor_u8(c);
+    g->tenure = tenure % HAS_CREATOR;
+    if (tenure >= HAS_CREATOR) {
+        const char *creator = kafka_item_read_string(c);
+        c->bad |= creator[0] == '\0' || strlen(creator) >= TENANT_USER_SIZE;
+        if (!c->bad) {
+            kafka_group_set_creator(g, creator);
+        }
+    }
+}
+
 bool kafka_group_decode(struct kafka_group *g, struct kafka_bytes bytes)
 {
     struct cursor *c = &(struct cursor){.p = bytes.data, .left = bytes.len};
@@ -286,7 +304,7 @@ bool kafka_group_decode(struct kafka_group *g, struct kafka_bytes bytes)
     kafka_group_set_string(g, &g->protocol, kafka_item_read_string(c));
     if (version == VERSION_PAGED) {
         kafka_groups_extend(g->table); /* the coordinator's map may be outdated */
-        g->tenure = cursor_u8(c);
+        decode_tenure(g, c);
     }
     for (uint32_t n = cursor_u32(c); n > 0 && !c->bad; n--) {
         decode_member(g, version, c);

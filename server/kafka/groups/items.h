@@ -10,11 +10,12 @@
  *
  *   group     = u8 version 1 | head | u32 n | n * (profile | epochs) | member leader
  *               | u32 n | n * (topic | u32 n | n * (member owner | member target | ownership))
- *             | u8 version 2 | head | u8 tenure | u32 members | members * profile | member leader
+ *             | u8 version 2 | head | tenure | u32 members | members * profile | member leader
  *               | u32 n | n * (topic | u32 n | n * member target)
  *               | members * (epochs | u32 n | n * (u16 topic index | u16 partition | ownership))
  *   head      = u8 consumer protocol | u8 classic state | i32 generation | u64 active ms
  *               | string protocol type | string protocol
+ *   tenure    = u8 tenure, or u8 128 + tenure | string creator
  *   epochs    = i32 epoch | i32 previous epoch
  *   ownership = i32 epoch | u8 revoking
  *   profile   = string id, client id, host, instance id | u32 session ms | u32 rebalance ms

@@ -9,6 +9,7 @@
 #include "server/kafka/groups/mixed.h"
 #include "server/kafka/groups/offsets.h"
 #include "server/kafka/groups/requests.h"
+#include "server/kafka/groups/shares.h"
 
 struct kafka_groups *kafka_groups_new(const char *account)
 {
@@ -46,6 +47,8 @@ static void free_group(struct kafka_group *g)
     free(g->lags);
     free(g->protocol);
     free(g->protocol_type);
+    kafka_group_count(g, 0);
+    free(g->creator);
     free(g->name);
     free(g);
 }
@@ -217,6 +220,11 @@ static int16_t dispatch(struct kafka_groups *t, struct kafka_group_op *op, const
         return KAFKA_E_INVALID_GROUP_ID;
     }
     struct kafka_group *g = kafka_group_open(t, name);
+    bool uses_group = index == KAFKA_INDEX_JOIN_GROUP || index == KAFKA_INDEX_OFFSET_COMMIT ||
+                      index == KAFKA_INDEX_CONSUMER_GROUP_HEARTBEAT;
+    if (g->creator == NULL && op->user != NULL && t->extended && uses_group) {
+        kafka_group_set_creator(g, op->user);
+    }
     kafka_group_offsets_prune(g);
     return handlers[index].run(g, op);
 }
@@ -226,7 +234,9 @@ void kafka_groups_apply(struct kafka_groups *t, struct kafka_group_op *op)
     const char *name = kafka_group_request_name(op->api, op->request);
     op->response = kafka_array_new(&op->arena, op->api->response, op->api->response->size, 1);
     follow_feature_level(t);
+    t->op = op;
     int16_t result = dispatch(t, op, name);
+    t->op = NULL;
     if (result != KAFKA_GROUP_DEFERRED) {
         kafka_groups_finish(t, op, result);
     }

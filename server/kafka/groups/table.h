@@ -6,6 +6,7 @@
 #define SLUICE_KAFKA_GROUPS_TABLE_H
 
 #include "proto/list.h"
+#include "proto/util/fair_pool.h"
 #include "server/kafka/protocol/codec.h"
 #include "server/state/cluster_map.h"
 
@@ -20,6 +21,9 @@ enum {
     /* The capacity of one table in which no offset is evicted (capacity.c). */
     KAFKA_GROUPS_MAX = 4096,
     KAFKA_GROUPS_BYTES_MAX = 11 << 20,
+    /* The whole capacity of one table. */
+    KAFKA_TABLE_GROUPS_MAX = 8192, /* their names fit one reply */
+    KAFKA_TABLE_BYTES_MAX = 24 << 20,
 
     FEATURE_LEVEL_KAFKA_GROUP_PAGES = 15, /* and eviction, and groups with both protocols */
 
@@ -37,7 +41,8 @@ enum {
 enum kafka_group_check {
     KAFKA_CHECK_TOPIC,        /* may the caller read a topic that the request names? */
     KAFKA_CHECK_LISTED_TOPIC, /* may the caller read a topic that the table found? */
-    KAFKA_CHECK_LISTED_GROUP  /* may the caller describe this group? */
+    KAFKA_CHECK_LISTED_GROUP, /* may the caller describe this group? */
+    KAFKA_CHECK_ADMINISTRATOR /* may the caller exceed a share? */
 };
 
 /* A request for one group, or ListGroups. The owner has authorized the caller for that group. */
@@ -56,6 +61,7 @@ struct kafka_group_op {
     int16_t error;             /* output: the error of the request as a whole */
     struct out_buffer encoded; /* output: the response; the owner frees it */
     STAILQ_ENTRY(kafka_group_op) next;
+    const char *user; /* input: as in struct tenant */
 };
 STAILQ_HEAD(kafka_group_ops, kafka_group_op);
 
@@ -66,9 +72,10 @@ struct kafka_group_list {
 };
 
 enum kafka_group_event {
-    KAFKA_EVENT_EXPIRED,   /* the group is about to be deleted with its offsets */
-    KAFKA_EVENT_EVICTED,   /* the group is about to be deleted early */
-    KAFKA_EVENT_UNDECIDED, /* a member's pattern has skipped a topic */
+    KAFKA_EVENT_EXPIRED,    /* the group is about to be deleted with its offsets */
+    KAFKA_EVENT_EVICTED,    /* the group is about to be deleted early */
+    KAFKA_EVENT_UNDECIDED,  /* a member's pattern has skipped a topic */
+    KAFKA_EVENT_OVER_SHARE, /* the group may not grow, because of its creator's share */
     KAFKA_EVENT_KINDS
 };
 
@@ -96,6 +103,8 @@ struct kafka_groups {
     size_t bytes;                               /* at least the size of the items */
     size_t guaranteed_bytes, guaranteed_groups; /* of offsets that are never evicted */
     bool extended;                              /* FEATURE_LEVEL_KAFKA_GROUP_PAGES is active */
+    struct kafka_group_pools *pools;            /* shares.h; optional; set before loading */
+    struct kafka_group_op *op;                  /* that is being applied, or NULL */
 };
 
 struct kafka_groups *kafka_groups_new(const char *account);

@@ -10,6 +10,7 @@
 
 #include "proto/util/err.h"
 #include "proto/util/lower_bound.h"
+#include "server/kafka/groups/shares.h"
 
 enum {
     REGEX_BYTES_MAX = 4096,
@@ -115,16 +116,18 @@ static void scan_topics(const struct kafka_group *g, struct kafka_group_op *op,
     const struct cluster_map *map = g->table->map;
     const char **names = kafka_array_new(&op->arena, NULL, sizeof *names, map->n_streams);
     size_t n = 0;
+    const size_t steps_max = kafka_groups_admit_pattern(g->table) ? STEPS_MAX : 0;
     scan->next = NULL;
     for (const struct map_stream *s = map->streams; s < map->streams + map->n_streams; s++) {
         if (!is_candidate(g->table, op, s)) {
             continue;
         }
-        if (scan->next == NULL && m->steps_used >= STEPS_MAX) {
+        bool is_done = scan->from != NULL && strcmp(s->name, scan->from) < 0;
+        if (scan->next == NULL && !is_done && m->steps_used >= steps_max) {
             scan->next = s->name;
         }
         names[n] = s->name;
-        if (scan->next != NULL || (scan->from != NULL && strcmp(s->name, scan->from) < 0)) {
+        if (scan->next != NULL || is_done) {
             n += is_listed(&scan->previous, s->name);
             continue;
         }
@@ -134,6 +137,7 @@ static void scan_topics(const struct kafka_group *g, struct kafka_group_op *op,
         }
         n += result == REGEX_MATCHES;
     }
+    kafka_groups_count_pattern(g->table, m->steps_used);
     scan->matched = (struct kafka_topic_names){names, n};
     kafka_topic_names_sort(&scan->matched);
 }

@@ -233,6 +233,56 @@ static void the_number_of_abandoned_groups_locks_nobody_out(void **state)
     assert_true(count_offsets("established") == 1 && count_offsets("new") == 1);
 }
 
+/* ---- users ---- */
+
+static void fill_share_with_live_groups(int32_t partitions)
+{
+    set_partitions(0, WIDE);
+    rig.user = "ann";
+    struct test_member running = {"running", "x", NULL, 0}, second = {"running", "y", NULL, 0};
+    send_heartbeat(&running, NULL);
+    for (unsigned i = 0; commit_wide(outsider(numbered("ann-", i)), partitions) == 0; i++) {
+        assert_true(i < GROUPS_THAT_OVERFLOW);
+    }
+    fail_over();
+    assert_int_not_equal(commit_wide(outsider("more"), partitions), 0);
+    assert_int_equal(commit_wide(outsider("ann-0"), partitions), 0);
+    assert_int_equal(commit_wide(running, partitions), 0);
+    send_heartbeat(&second, NULL);
+    rig.user = "bob";
+    assert_int_equal(commit_wide(outsider("bob"), partitions), 0);
+    rig.pools.bytes.limit = 1;
+    rig.user = "admin";
+    assert_int_equal(commit_wide(outsider("admin"), partitions), 0);
+}
+
+static void a_user_leaves_bytes_for_others(void **state)
+{
+    (void)state;
+    fill_share_with_live_groups(WIDE);
+    assert_true(rig.pools.bytes.refusals > 0);
+}
+
+static void a_user_leaves_groups_for_others(void **state)
+{
+    (void)state;
+    rig.pools.groups.limit = 64;
+    fill_share_with_live_groups(1);
+    assert_true(rig.pools.groups.refusals > 0);
+}
+
+static void abandoned_groups_evict_only_those_of_their_creator(void **state)
+{
+    (void)state;
+    set_partitions(0, WIDE);
+    for (unsigned i = 0; i < GROUPS_THAT_OVERFLOW; i++) {
+        rig.user = i == 200 ? "bob" : "ann";
+        use_group(numbered("pod-", i), WIDE);
+    }
+    assert_true(count_offsets("pod-200") == WIDE && count_offsets("pod-201") == 0);
+    assert_true(kafka_group_is_provisional(kafka_group_find(rig.table, "pod-200")));
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -243,6 +293,9 @@ int main(void)
         RIG_TEST(the_longest_idle_of_the_groups_that_never_resumed_is_evicted),
         RIG_TEST(recent_commits_without_members_are_kept_but_leave_a_reserve),
         RIG_TEST(the_number_of_abandoned_groups_locks_nobody_out),
+        RIG_TEST(a_user_leaves_bytes_for_others),
+        RIG_TEST(a_user_leaves_groups_for_others),
+        RIG_TEST(abandoned_groups_evict_only_those_of_their_creator),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

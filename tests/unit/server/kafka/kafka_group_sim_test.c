@@ -433,6 +433,56 @@ STORY(a_user_needs_permissions_on_the_group_and_the_topic)
           (reading | KAFKA_MAY_DELETE | KAFKA_MAY_ALTER_CONFIGS));
 }
 
+/* Ann commits on many connections at once, and Bob follows. */
+static void flood_coordinator(struct world *w, const char *pool_name, uint64_t limit)
+{
+    enum { CLIENTS = 24 };
+    w->tune = kafka_auth_on;
+    kafka_world_open(w, 1);
+    struct user root;
+    struct client *admin = sign_in_admin(w, &root);
+    Sluice__StreamCreate create = SLUICE__STREAM_CREATE__INIT;
+    create.name = TEXT("t");
+    create.shards = 1;
+    CHECK(request_code(admin, FRAME_STREAM_CREATE, &create) == 0);
+    const struct user ann = make_user(admin, "ann"), bob = make_user(admin, "bob");
+    set_policy(admin, "ann", POLICY("\"kinesis:*\",\"sluice:UseApplication\"", "*"), "ann");
+    set_policy(admin, "bob", POLICY("\"kinesis:*\",\"sluice:UseApplication\"", "*"), "bob");
+    struct kafka_client *clients[CLIENTS], *other = kafka_sign_in(w, 0, &bob);
+    for (size_t i = 0; i < CLIENTS; i++) {
+        clients[i] = kafka_sign_in(w, 0, &ann);
+    }
+    CHECK(commit(other, outsider("g"), 1) == 0);
+    struct fair_pool *pool = LIST_FIRST(&shard_on(w, select_coordinator(w))->lane->pools);
+    while (strcmp(pool->name, pool_name) != 0) {
+        pool = LIST_NEXT(pool, others);
+    }
+    pool->limit = limit;
+    sim_host_set_disk(w->nodes[0].host, &(struct sim_disk){.sync_ns = {200 * MS, 200 * MS}});
+    struct kafka_offset_commit_request *q = commit_request(outsider("g"), "t", 0, 2);
+    q->topics->partitions->committed_metadata = zero_bytes(KAFKA_GROUP_METADATA_MAX);
+    for (size_t i = 0; i < CLIENTS; i++) {
+        KAFKA_SEND(clients[i], 9, q);
+    }
+    run_ms(w, 20);
+    KAFKA_SEND(other, 9, q);
+    run_ms(w, 20);
+    CHECK(pool->refusals > 0 &&
+          fair_pool_usage(pool, &(struct tenant){ACCOUNT, "bob", false}).user > 0);
+    run_ms(w, 15000);
+    CHECK(pool->used == 0);
+}
+
+STORY(users_share_the_queue_of_a_coordinator)
+{
+    flood_coordinator(w, "kafka_group_requests", 16);
+}
+
+STORY(users_share_the_request_memory_of_a_coordinator)
+{
+    flood_coordinator(w, "kafka_group_request_bytes", 64 << 10);
+}
+
 STORY(find_coordinator_names_the_leader_and_refuses_transactions)
 {
     struct kafka_client *c = open_cluster(w);
@@ -487,6 +537,8 @@ int main(void)
         cmocka_unit_test(abandoned_groups_do_not_displace_the_metrics_of_live_ones),
         cmocka_unit_test(metrics_have_the_lag_and_an_escaped_name),
         cmocka_unit_test(a_user_needs_permissions_on_the_group_and_the_topic),
+        cmocka_unit_test(users_share_the_queue_of_a_coordinator),
+        cmocka_unit_test(users_share_the_request_memory_of_a_coordinator),
         cmocka_unit_test(find_coordinator_names_the_leader_and_refuses_transactions),
         cmocka_unit_test(nodes_stop_while_members_wait),
     };

@@ -12,6 +12,7 @@
 #include "server/kafka/groups/describe.h"
 #include "server/kafka/groups/group_format.h"
 #include "server/kafka/groups/items.h"
+#include "server/kafka/groups/shares.h"
 #include "server/keys/keyring.h"
 #include "tests/unit/server/kafka/kafka_group_requests.h"
 
@@ -30,6 +31,8 @@ static struct {
     const char *forbidden; /* a topic or group */
     unsigned level;
     size_t written_bytes, events[KAFKA_EVENT_KINDS];
+    const char *user; /* who sends requests; "admin" is an administrator */
+    struct kafka_group_pools pools;
 } rig;
 
 struct test_operation {
@@ -143,6 +146,7 @@ static inline void open_table(void)
     rig.table->map = rig.map;
     rig.table->now_ms = rig.table->wall_ms = rig.now_ms;
     rig.table->report = count_event;
+    rig.table->pools = &rig.pools;
 }
 
 /* The time of the last commit is stored with its offset, which may have been deleted since. */
@@ -187,8 +191,9 @@ static inline void advance(uint64_t ms)
 static inline bool is_allowed(struct kafka_group_op *op, enum kafka_group_check check,
                               const char *name)
 {
-    (void)op;
-    (void)check;
+    if (check == KAFKA_CHECK_ADMINISTRATOR) {
+        return strcmp(op->user, "admin") == 0;
+    }
     return rig.forbidden == NULL || strcmp(name, rig.forbidden) != 0;
 }
 
@@ -204,6 +209,7 @@ static inline struct test_operation *apply_request(const struct kafka_type *type
                                     .map_version = rig.front_map_version,
                                     .access_version = (uintptr_t)rig.forbidden,
                                     .allows = is_allowed,
+                                    .user = rig.user,
                                     .arena.limit = SIZE_MAX};
     while (t->op.api->request != type) {
         t->op.api++;
@@ -239,6 +245,7 @@ static inline const char *group_state(void)
 static inline int open_rig_at(unsigned level)
 {
     memset(&rig, 0, sizeof rig);
+    kafka_group_pools_init(&rig.pools, NULL);
     open_table();
     rig.level = level;
     rig.items = items_new();
@@ -264,6 +271,8 @@ static inline int close_rig(void **state)
 {
     (void)state;
     free_table(rig.table);
+    assert_int_equal(rig.pools.groups.used + rig.pools.bytes.used, 0);
+    kafka_group_pools_deinit(&rig.pools);
     items_free(rig.items);
     cluster_map_unref(rig.map);
     arena_deinit(&request_arena);

@@ -271,6 +271,24 @@ static void many_topics_are_matched_over_several_heartbeats(void **state)
     assert_int_equal(rig.events[KAFKA_EVENT_UNDECIDED], 0);
 }
 
+static void slow_patterns_delay_only_those_of_their_user(void **state)
+{
+    (void)state;
+    const char *regex = "[0-9]+(c+)+[de]|...0c+";
+    struct test_member x = {"g", "x", NULL, 0}, late = {"late", "x", NULL, 0};
+    publish_numbered_topics(300);
+    rig.user = "ann";
+    for (unsigned i = 0; rig.pools.pattern_steps.refusals == 0; i++) {
+        assert_true(subscribe(&x, NULL, regex) > 0 && i < 10);
+    }
+    assert_int_equal(subscribe(&late, NULL, "...0c+"), 0);
+    rig.user = "bob";
+    assert_int_equal(count_matched("...0c+"), 30);
+    advance(1000);
+    rig.user = "ann";
+    assert_int_equal(subscribe(&late, NULL, NULL), 30);
+}
+
 static void a_description_omits_a_deleted_topic(void **state)
 {
     (void)state;
@@ -520,6 +538,16 @@ static void level_14_items_match_the_golden_file(void **state)
     check_golden_items("server_kafka_groups_fuzz.items");
 }
 
+static void a_creator_matches_the_golden_file(void **state)
+{
+    (void)state;
+    rig.user = "ann";
+    assert_int_equal(commit(outsider("g"), "a", 0, 5), 0);
+    set_partitions(0, 0); /* deletes the offset */
+    advance(1);
+    check_golden_items("server_kafka_groups_fuzz.creator");
+}
+
 static void items_match_the_golden_file(void **state)
 {
     (void)state;
@@ -561,6 +589,8 @@ int main(void)
         RIG_TEST(deletion_spares_what_members_use),
         LEVEL_14_TEST(below_level_15_a_full_table_refuses_only_growth),
         LEVEL_14_TEST(level_14_items_match_the_golden_file),
+        RIG_TEST(slow_patterns_delay_only_those_of_their_user),
+        RIG_TEST(a_creator_matches_the_golden_file),
         RIG_TEST(items_match_the_golden_file),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
