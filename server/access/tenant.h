@@ -15,6 +15,18 @@ static inline struct tenant tenant_of_caller(const struct caller *caller)
                : (struct tenant){0};
 }
 
+/* Holds what an account has without a known creator. No user has this name. */
+#define TENANT_OF_ACCOUNT "(account)"
+/* Distinguishes the LIMIT error of a share of the controller's state from that of one resource. */
+#define TENANT_SHARE_EXCEEDED "would exceed their share of the pool"
+
+/* `creator` is "" if it is unknown. */
+static inline struct tenant tenant_of_creator(const char *account, const char *creator)
+{
+    return (struct tenant){.account = account,
+                           .user = creator[0] != '\0' ? creator : TENANT_OF_ACCOUNT};
+}
+
 /* Returns true if the caller may grant permissions in the cluster's own account. */
 bool caller_is_administrator(const struct rights *r, const struct caller *caller);
 /* Returns the caller as workers receive it, to be freed like an unpacked message. */

@@ -183,15 +183,20 @@ static bool is_administrator(const struct call *call)
     return caller_is_administrator(&r, &call->caller);
 }
 
+enum reserve_tier call_classify_reserve(const struct call *call)
+{
+    if (call->kind == FRAME_RESTORE || call->kind == FRAME_STORE_RESTORE) {
+        return RESERVE_ALL; /* the backup's cluster may have used its reserve */
+    }
+    return classify_call(call);
+}
+
 enum reserve_tier call_choose_reserve(const struct call *call)
 {
     if (controller_machine_level(call->c->machine) < FEATURE_LEVEL_RESERVE) {
         return RESERVE_NONE;
     }
-    if (call->kind == FRAME_RESTORE || call->kind == FRAME_STORE_RESTORE) {
-        return RESERVE_ALL; /* the backup's cluster may have used its reserve */
-    }
-    enum reserve_tier tier = classify_call(call);
+    enum reserve_tier tier = call_classify_reserve(call);
     return tier == RESERVE_POLICY && is_administrator(call) ? RESERVE_ADMINISTRATOR : tier;
 }
 

@@ -1,6 +1,7 @@
 /* The controller group on this node: its replica, its machine, proposals, and the maps that the node reads. */
 #include "server/control/controller_impl.h"
 #include "server/control/config/config.h"
+#include "server/control/controller_pools.h"
 #include "server/control/formation/formation.h"
 #include "server/control/health/health.h"
 #include "server/control/iam/iam.h"
@@ -282,6 +283,7 @@ static void proposal_done(struct group_propose *gp, int status)
         env_point(c->o.env, p->point);
     }
     LIST_REMOVE(p, others);
+    free(p->demand);
     if (status == 0) {
         sluice_assert(p->applied);
         p->done(p->arg, p->result.code, &p->result);
@@ -327,6 +329,7 @@ int controller_propose(struct controller *c, struct controller_entry *e, propose
     struct proposal *p = xcalloc(1, sizeof *p);
     p->c = c;
     p->kind = e->kind;
+    p->demand = state_shares_measure(c, e);
     p->point = point != POINTS ? point + 1 : POINTS;
     p->done = done;
     p->arg = arg;
@@ -336,6 +339,7 @@ int controller_propose(struct controller *c, struct controller_entry *e, propose
     if (code != 0) {
         group_buffer_free(data);
         LIST_REMOVE(p, others);
+        free(p->demand);
         free(p);
     }
     return code;
@@ -401,6 +405,7 @@ static void on_tick(struct env_timer *t)
     } else if (c->space != NULL) {
         health_close(c);
     }
+    controller_pools_tick(c);
     calls_tick(c);
 }
 
@@ -420,6 +425,7 @@ int controller_open(struct controller **out, const struct controller_options *o,
     c->self = o->node->identity.node_id;
     c->heard_ms = env_now_ms(o->env);
     TAILQ_INIT(&c->calls);
+    controller_pools_open(c);
     STAILQ_INIT(&c->chronicle.waiting);
     c->machine = controller_machine_new();
     controller_machine_disable(c->machine, c->settings->test_disable_server);
@@ -482,6 +488,7 @@ fail_timer:
 fail_peers:
     peer_client_close(c->peers, NULL, NULL);
 fail_machine:
+    controller_pools_close(c);
     controller_machine_free(c->machine);
     cluster_map_unref(c->map);
     free(c);
@@ -499,6 +506,7 @@ static void free_if_closed(struct controller *c)
     controller_access_close(c);
     controller_history_close(c);
     controller_store_free(c);
+    controller_pools_close(c);
     controller_machine_free(c->machine);
     cluster_map_unref(c->map);
     void (*done)(void *) = c->close_done;

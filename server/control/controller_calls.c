@@ -8,6 +8,7 @@
 #include "server/audit/audit.h"
 #include "server/control/config/config.h"
 #include "server/control/controller_impl.h"
+#include "server/control/controller_pools.h"
 #include "server/control/health/health.h"
 #include "server/control/iam/iam.h"
 #include "server/control/jobs/jobs.h"
@@ -31,7 +32,7 @@ static void call_free_if_over(struct call *call)
         return;
     }
     TAILQ_REMOVE(&call->c->calls, call, next);
-    call->c->n_calls--;
+    fair_pool_release(&call->c->pools->calls, call->share, 1);
     if (call->message != NULL) {
         explicit_bzero(call->message, call->len); /* key material may be in it, and in answers */
     }
@@ -247,14 +248,14 @@ static void answer_read(struct call *call)
         call->confirmed = false;
         call_wait(call);
     } else if (call->kind == FRAME_CLUSTER_STATUS) {
-        call_status(call);
+        call_serve_in_turn(call, call_status);
     } else if (call->kind == FRAME_CONFIG_LIST) {
         config_serve_list(call);
     } else if (call->kind == FRAME_CLUSTER_CHECK && (call->confirmed || !controller_ready(c))) {
-        health_serve_check(call);
+        call_serve_in_turn(call, health_serve_check);
     } else if (call->confirmed ||
                (read_known(call) && !wants_last_change(call) && !wants_fresh_stream(call))) {
-        call_read(call);
+        call_serve_in_turn(call, call_read);
     } else if (controller_ready(c)) {
         call->pending++;
         group_fresh_read(c->group, &call->fresh, leader_confirmed);
@@ -271,6 +272,7 @@ static void on_forward(void *arg, int code, uint8_t kind, const void *message, s
     struct call *call = arg;
     struct controller *c = call->c;
     call->pending--;
+    fair_pool_release(&c->pools->forwards, call->forward_share, 1);
     if (call->answered || c->closing) {
         call_free_if_over(call);
         return;
@@ -326,6 +328,8 @@ static bool forward(struct call *call, uint64_t timeout_ms)
         return false;
     }
     call->pending++;
+    const struct tenant tenant = tenant_of_caller(&call->caller);
+    call->forward_share = fair_pool_take(&c->pools->forwards, &tenant, 1);
     call->sent_on = true;
     call->state = CALL_FORWARDED;
     return true;
@@ -344,6 +348,9 @@ static void call_step(struct call *call)
     struct controller *c = call->c;
     if (call->read) {
         bool ask = !call->was_forwarded && !call->asked_leader && !controller_ready(c) && (only_leader_knows(call->kind) || !read_known(call) || wants_last_change(call) || leader_knows_better(call) || is_withdrawn(c));
+        if (ask && !call_admit_or_delay(call, &c->pools->forwards)) {
+            return;
+        }
         call->asked_leader = call->asked_leader || ask;
         if (!ask || !forward(call, store_read_lists_points(call) ? CALL_TIMEOUT_MS : 1000)) {
             answer_read(call);
@@ -372,7 +379,7 @@ static void call_step(struct call *call)
         } else {
             call_retry(call, SLUICE_E_NOT_READY);
         }
-    } else {
+    } else if (call_admit_or_delay(call, &c->pools->forwards)) {
         uint64_t now = controller_now(c);
         uint64_t left = call->deadline_ms > now ? call->deadline_ms - now : 1;
         if (forward(call, left)) {
@@ -407,20 +414,6 @@ static void leader_confirmed(struct group_fresh *f, int status)
     }
 }
 
-/* One user leaves room for others. */
-static bool has_many(const struct controller *c, const struct caller *who)
-{
-    if (who->kind != CALLER_USER || c->n_calls <= CALLS_OF_USER_MAX) {
-        return false;
-    }
-    unsigned n = 0;
-    const struct call *call;
-    TAILQ_FOREACH (call, &c->calls, next) {
-        n += call->caller.kind == CALLER_USER && strcmp(call->caller.user, who->user) == 0 && strcmp(call->caller.account, who->account) == 0;
-    }
-    return n > CALLS_OF_USER_MAX;
-}
-
 /* passed_on_by: 0, or the node in whose FORWARD it came. */
 static void start(struct controller *c, uint8_t kind, uint64_t correlation, const void *message, size_t len, uint32_t passed_on_by, const struct control_as *as, control_reply reply, void *arg)
 {
@@ -438,11 +431,12 @@ static void start(struct controller *c, uint8_t kind, uint64_t correlation, cons
     call->deadline_ms = call->began_ms + CALL_TIMEOUT_MS + (forwarded || controller_ready(c) ? 0 : CALL_FORWARD_MORE_MS);
     call->reply = reply;
     call->arg = arg;
-    TAILQ_INSERT_TAIL(&c->calls, call, next);
-    c->n_calls++;
-    const char *why = NULL;
+    const bool admitted = call_enqueue(call);
+    const char *why = admitted ? NULL : call->reason;
     char not_allowed[ERR_MAX];
-    int code = c->n_calls > CALLS_MAX || has_many(c, &call->caller) ? SLUICE_E_BUSY : c->closing ? SLUICE_E_SHUTTING_DOWN : call_normalize(call, message, len, &why);
+    int code = !admitted    ? SLUICE_E_BUSY
+               : c->closing ? SLUICE_E_SHUTTING_DOWN
+                            : call_normalize(call, message, len, &why);
     if (code == SLUICE_E_OK) {
         code = call_allowed(call, as, not_allowed);
         why = not_allowed[0] != '\0' ? not_allowed : NULL;

@@ -51,6 +51,7 @@ struct proposal {
     enum env_point point;  /* when it is committed; POINTS: none */
     propose_done done;
     void *arg;
+    struct state_demand *demand; /* state_shares_measure(); may be NULL */
 };
 
 /* ---- what is really there, from reports; on the leader only; built anew by each leader ---- */
@@ -177,6 +178,10 @@ struct call {
     bool told;                     /* `asked` is what an endpoint said; else it was found out by the message */
     control_reply reply;
     void *arg;
+    struct fair_share *share, *forward_share; /* in controller_pools.calls and .forwards */
+    uint64_t round;                /* orders the list of calls */
+    bool delayed;                  /* by a pool, which has counted that */
+    bool within_shares;            /* the leader has admitted all entries of this attempt */
 };
 
 /* controller_usage.c: what this node tells of its counters. */
@@ -240,8 +245,8 @@ struct controller {
     bool leading;                    /* leader and ready, as last seen */
     uint64_t leading_since_ms;
     LIST_HEAD(, proposal) proposals;
-    TAILQ_HEAD(, call) calls;        /* in the order in which they came */
-    unsigned n_calls;
+    TAILQ_HEAD(call_list, call) calls; /* users take turns; the calls of each keep their order */
+    struct controller_pools *pools;
     /* reports: sending */
     struct replica_status *own;
     struct replica_heat *own_heats;  /* of those that are written to */
@@ -331,6 +336,8 @@ struct map_resource call_may_read(const struct call *call, const struct map_stre
 struct map_resource call_may_read_key(const struct call *call, const struct cluster_key *k);
 /* call_reserve.c: returns how far the request may exceed the limits of the state. */
 enum reserve_tier call_choose_reserve(const struct call *call);
+/* Returns the tier of the request itself, whatever the feature level and the caller are. */
+enum reserve_tier call_classify_reserve(const struct call *call);
 /* Returns true for an administrator's request that can revoke access. */
 bool call_revokes(const struct call *call);
 /* Returns true if the change stops a job or removes a permission. It adds a few bytes at most. */

@@ -2,6 +2,7 @@
 #include "server/control/backup/backup.h"
 #include "server/control/config/config.h"
 #include "server/control/controller_impl.h"
+#include "server/control/controller_pools.h"
 #include "server/control/formation/formation.h"
 #include "server/control/formation/replacement.h"
 #include "server/control/iam/iam.h"
@@ -77,7 +78,7 @@ static void lead_done(void *arg, int code, const struct controller_result *r)
 
 bool call_propose(struct call *call, struct controller_entry *e, void (*applied)(struct call *call, const struct controller_result *r))
 {
-    if (!quotas_admit_entry(call, e)) {
+    if (!quotas_admit_entry(call, e) || !state_shares_admit_call(call, e)) {
         return false;
     }
     struct lead *l = xmalloc(sizeof *l);
@@ -558,6 +559,7 @@ void call_lead(struct call *call)
         return;
     }
     call->reserve = call_choose_reserve(call);
+    call->within_shares = false;
     switch (call->kind) {
     case FRAME_STREAM_CREATE:
         lead_create(call);

@@ -7,6 +7,7 @@
  * Shards: reconciler_moves.c and reconciler_shard.c. Splits and merges: reconciler_reshard.c. Who has more to do than others: reconciler_balance.c. Keys: reconciler_keys.c. */
 #include "server/control/controller_impl.h"
 #include "server/control/controller_links.h"
+#include "server/control/controller_pools.h"
 #include "server/control/formation/replacement.h"
 #include "server/control/jobs/jobs.h"
 #include "server/control/keys/keys.h"
@@ -64,7 +65,8 @@ bool reconciler_propose(struct controller *c, struct controller_entry *e)
     }
     uint64_t limit =
         max_u64(PROPOSALS_MAX, controller_machine_shards(c->machine) / SHARDS_PER_PROPOSAL);
-    if (c->rec.proposals >= limit || controller_propose(c, e, proposed, c) != 0) {
+    if (c->rec.proposals >= limit || !state_shares_admit_step(c, e, limit) ||
+        controller_propose(c, e, proposed, c) != 0) {
         return false;
     }
     c->rec.proposals++;

@@ -137,6 +137,7 @@ struct lane {
     struct intake *intake;         /* limits on their requests (intake.h) */
     struct fair_pool job_gathers;  /* lane 0: status requests in flight (job_gather.h) */
     struct sign_on_service *sign_on; /* lane 0: server/oidc/; NULL until it is needed */
+    struct fair_pool disk_bytes;   /* other lanes than 0 count only refusals (disk_shares.c) */
 };
 
 /* A replica that was removed, or is lost (recovery could not vouch for its votes): its group is never created here again, only joined under a newer generation. */

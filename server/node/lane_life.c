@@ -38,6 +38,7 @@ struct lane *lane_make(struct node *n, unsigned number)
     l->number = number;
     l->settings = *node_config_settings(n);
     admission_open(l);
+    fair_pool_init(&l->disk_bytes, &l->pools, "disk_bytes", 0);
     intake_open(l);
     fair_pool_init(&l->meters.points, &l->pools, "metric_points", METERS_MAX);
     if (number == 0) {
@@ -65,6 +66,7 @@ void lane_free(struct lane *l)
     id_table_deinit(&l->by_group);
     usage_counts_deinit(&l->usage);
     meters_deinit(&l->meters);
+    fair_pool_deinit(&l->disk_bytes);
     while (l->past != NULL) {
         struct lane_past *p = l->past;
         l->past = p->next;

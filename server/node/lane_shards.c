@@ -243,6 +243,7 @@ static void status_arrived(struct env_msg *m)
     s->node->journal_usage[s->lane] = s->journal;
     node_lane_disk(s->node, s->lane, s->disk_trouble);
     node_lane_status(s->node, s->lane, s->status, s->n, s->not_caught_up, s->lost_copies, s->has_map);
+    node_share_disk(s->node);
     free(s);
 }
 

@@ -85,6 +85,8 @@ struct node {
     void *stop_arg;
     bool stop_wanted;           /* node_stop() came before the node ran */
     struct session_policies *session_policies; /* shared by all versions of `access` */
+    uint64_t disk_shared_ms;    /* disk_shares.c: the time of the last count */
+    bool disk_is_scarce;        /* at that count */
 };
 
 /* The node of a lane. */
@@ -95,6 +97,8 @@ static inline struct node *lane_node(const struct lane *l) { return container_of
 void node_split_address(const char *text, char host[256], uint16_t *port);
 /* Lane 0 got a part from lane `number` (ownership of status moves). */
 void node_lane_status(struct node *n, unsigned number, struct replica_status *status, unsigned n_status, unsigned not_caught_up, unsigned lost_copies, bool has_map);
+/* disk_shares.c: decides whose puts a filling disk refuses. Call it after a lane has reported. */
+void node_share_disk(struct node *n);
 void node_lane_disk(struct node *n, unsigned lane, enum journal_trouble trouble); /* the same, of journal_trouble() */
 /* Returns false with the reason while the node starts or stops, or lacks records. */
 bool node_is_running(struct node *n, char why[ERR_MAX]);

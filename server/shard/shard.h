@@ -117,6 +117,7 @@ struct shard {
     uint64_t still_commit, still_since_ms;
     uint64_t read_records, read_bytes; /* fetched here since the replica was opened */
     uint64_t written_bytes, rate_from_bytes, rate_from_ms, write_bytes_per_s;
+    bool over_disk_share; /* puts of users are refused (server/node/disk_shares.c) */
 };
 
 struct shard_open_options {

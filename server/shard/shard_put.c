@@ -286,6 +286,17 @@ static bool refused_by_storage_quota(struct shard *s, struct request *r)
     return true;
 }
 
+static void refuse_over_disk_share(const struct shard *s, struct request *r)
+{
+    char err[ERR_MAX];
+    err_set(err,
+            "the disk of node %u is filling up, and this stream's creator has used their share of "
+            "the pool disk_bytes: trim or delete streams, or add disk space",
+            s->lane->node->identity.node_id);
+    s->lane->disk_bytes.refusals++;
+    request_error(r, SLUICE_E_NO_SPACE, err, 0, 1000);
+}
+
 /* Made when the first batch comes: most shards of a large cluster are not written to. */
 static struct heat *heat_of(struct shard *s)
 {
@@ -358,6 +369,10 @@ static bool step_put(struct shard *s, struct request *r)
     }
     if (!journal_space(s->lane->journal)) {
         answer_full(s, r);
+        return true;
+    }
+    if (s->over_disk_share && r->caller->kind == CALLER_USER) {
+        refuse_over_disk_share(s, r);
         return true;
     }
     if (s->direct != DIRECT_NO && refused_for_its_kind(s, r)) {

@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "proto/base.h"
+#include "server/access/tenant.h"
 #include "server/aws/kinesis/kinesis_text.h"
 
 enum { LIST_CONSUMERS_MAX_RESULTS = 100 };
@@ -30,7 +31,7 @@ static void registered(struct call *c, const struct sluice_result *r)
         call_fail(c, AWS_E_ResourceInUseException, "Consumer %.*s under stream %s already exists for account %s.", (int)name.n, name.p, s->name, s->account);
         return;
     }
-    if (r->code == SLUICE_E_LIMIT) {
+    if (r->code == SLUICE_E_LIMIT && strstr(r->message, TENANT_SHARE_EXCEEDED) == NULL) {
         call_fail(
             c, AWS_E_LimitExceededException,
             "Stream %s under account %s has reached the maximum number of registered consumers.",

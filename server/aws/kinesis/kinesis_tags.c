@@ -5,6 +5,7 @@
 #include "proto/base.h"
 #include "proto/aws_partition.h"
 #include "proto/util/err.h"
+#include "server/access/tenant.h"
 #include "server/aws/kinesis/channel_impl.h"
 #include "server/aws/kinesis/kinesis_text.h"
 #include "server/policy/policy.h"
@@ -41,7 +42,7 @@ static void tagged(struct call *c, const struct sluice_result *r)
 {
     if (r->code == 0) {
         call_reply_empty(c);
-    } else if (r->code == SLUICE_E_LIMIT) {
+    } else if (r->code == SLUICE_E_LIMIT && strstr(r->message, TENANT_SHARE_EXCEEDED) == NULL) {
         const struct map_stream *s;
         const struct map_consumer *consumer;
         if (call_resource(c, &s, &consumer)) {

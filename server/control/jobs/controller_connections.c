@@ -5,6 +5,7 @@
  * the log. It is decrypted only for a worker that acts for a job which uses the connection
  * (controller_jobs.c). */
 #include "server/control/jobs/connection_reach.h"
+#include "server/control/controller_pools.h"
 #include "server/control/jobs/job_recipients.h"
 #include "server/control/jobs/jobs_impl.h"
 #include "server/control/jobs/own_connection.h"
@@ -23,7 +24,7 @@
 #include "server/keys/keys.h"
 #include "server/state/access_state.h"
 
-enum { CONNECTIONS_MAX = 1000 };
+enum { CONNECTIONS_MAX = CLUSTER_CONNECTIONS_MAX };
 
 #define CHANGE(name) SLUICE__CONNECTION_CHANGE__CHANGE__##name
 #define TEXT(s) ((char *)(uintptr_t)(s))

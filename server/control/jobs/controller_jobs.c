@@ -4,6 +4,7 @@
  * object and proposes a replacement; if another change commits first, it is recomputed.
  * reconciler_jobs.c creates and deletes the jobs' hidden streams to match the objects. */
 #include "server/control/jobs/job_binding.h"
+#include "server/control/controller_pools.h"
 #include "server/control/jobs/job_recipients.h"
 #include "server/control/jobs/job_releases.h"
 #include "server/control/jobs/jobs_impl.h"
@@ -31,7 +32,7 @@
 #include "server/tiering/control/store_guard.h"
 #include "server/tiering/store/store_role.h"
 
-enum { JOBS_MAX = 2000, DRAIN_BUFFER_MS = 1000, TABLE_SEAL_BYTES = KEYRING_BLOB + 4 };
+enum { DRAIN_BUFFER_MS = 1000, TABLE_SEAL_BYTES = KEYRING_BLOB + 4 };
 enum { QUERY_EDIT_LEVEL = 15 }; /* workers rebuild the state of edited queries */
 
 #define CHANGE(name) SLUICE__JOB_CHANGE__CHANGE__##name
@@ -198,9 +199,9 @@ static int create_job(struct job_change *x)
                         deleting ? "%s %s is still being deleted" : "%s %s already exists", noun,
                         name);
     }
-    if (count_jobs(x->call->c->map->jobs) >= JOBS_MAX) {
+    if (count_jobs(x->call->c->map->jobs) >= CLUSTER_JOBS_MAX) {
         return err_code(SLUICE_E_LIMIT, x->err, "the cluster has reached the limit of %d jobs",
-                        JOBS_MAX);
+                        CLUSTER_JOBS_MAX);
     }
     Sluice__JobInfo next = *x->m->job;
     env_random(x->call->c->o.env, id, sizeof id);
@@ -624,6 +625,11 @@ static void propose_change(struct job_change *x)
         call_error(x->call, SLUICE_E_LIMIT, x->call->reason);
         return;
     }
+    if (!state_shares_admit_call(x->call, &x->e) ||
+        (x->own.changed && !state_shares_admit_call(x->call, &x->own.entry))) {
+        return;
+    }
+    x->call->within_shares = true;
     int code = x->own.changed ? own_connection_propose(c, &x->own, &x->e) : SLUICE_E_OK;
     if (code == SLUICE_E_LIMIT) {
         call_error(x->call, code, state_is_full);

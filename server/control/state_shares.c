@@ -1,0 +1,132 @@
+/* Admits entries to the shares of the controller's state; see controller_pools.h. */
+#include "server/control/controller_pools.h"
+#include "server/lane/lane.h"
+
+struct state_demand *state_shares_measure(const struct controller *c,
+                                          const struct controller_entry *e)
+{
+    if (c->map == NULL || !settings_auth(c->settings)) {
+        return NULL;
+    }
+    const struct state_demand d = state_demand_measure(c->map, e);
+    return d.user[0] != '\0' ? memcpy(xmalloc(sizeof d), &d, sizeof d) : NULL;
+}
+
+/* Includes the entries in flight. */
+static struct fair_usage get_usage(const struct controller *c, enum state_pool pool,
+                                   const struct tenant *holder)
+{
+    struct fair_usage usage = fair_pool_usage(&c->pools->state.pools[pool], holder);
+    const struct proposal *p;
+    LIST_FOREACH(p, &c->proposals, others)
+    {
+        const struct state_demand *d = p->demand;
+        if (d != NULL) {
+            bool same_account = strcmp(d->account, holder->account) == 0;
+            usage.total += d->of[pool];
+            usage.account += same_account ? d->of[pool] : 0;
+            usage.user += same_account && strcmp(d->user, holder->user) == 0 ? d->of[pool] : 0;
+        }
+    }
+    return usage;
+}
+
+/* Returns a pool in which the demand exceeds its holder's share, or NULL. */
+static struct fair_pool *find_exhausted_pool(struct controller *c, const struct state_demand *d,
+                                             enum reserve_tier tier)
+{
+    const struct tenant holder = {.account = d->account, .user = d->user};
+    state_usage_count(&c->pools->state, c->map);
+    for (enum state_pool i = 0; i < STATE_POOL_COUNT; i++) {
+        if (d->of[i] == 0) {
+            continue;
+        }
+        struct fair_usage usage = get_usage(c, i, &holder);
+        /* Above the shared part no share is left to protect, and revocations have their reserve. */
+        bool admitted = tier != RESERVE_NONE;
+        if (usage.total + d->of[i] <= usage.limit) {
+            usage.limit = reserve_limit(usage.limit, d->is_upkeep ? RESERVE_POLICY : tier);
+            admitted = fair_usage_admits(&usage, &holder, d->of[i]);
+        }
+        if (!admitted) {
+            return &c->pools->state.pools[i];
+        }
+    }
+    return NULL;
+}
+
+static const char *count_refusal(struct fair_pool *pool, const struct state_demand *d,
+                                 char err[ERR_MAX])
+{
+    bool of_account = strcmp(d->user, TENANT_OF_ACCOUNT) == 0;
+    pool->refusals++;
+    err_set(err, "%s %s " TENANT_SHARE_EXCEEDED " %s: delete what is no longer needed",
+            of_account ? "account" : "user", of_account ? d->account : d->user, pool->name);
+    return err;
+}
+
+bool state_shares_admit_call(struct call *call, const struct controller_entry *e)
+{
+    struct controller *c = call->c;
+    if (call->caller.kind != CALLER_USER || call->within_shares) {
+        return true;
+    }
+    const struct state_demand d = state_demand_measure(c->map, e);
+    if (d.user[0] == '\0' || find_exhausted_pool(c, &d, RESERVE_NONE) == NULL) {
+        return true;
+    }
+    const struct rights rights = call_rights(call);
+    const enum reserve_tier tier = call_classify_reserve(call);
+    struct fair_pool *pool = find_exhausted_pool(c, &d, tier);
+    struct controller_result repeated;
+    if (pool == NULL || tier == RESERVE_ALL || caller_is_administrator(&rights, &call->caller) ||
+        controller_machine_known_request(c->machine, e->request_id, &repeated)) {
+        return true;
+    }
+    call_error(call, SLUICE_E_LIMIT, count_refusal(pool, &d, call->reason));
+    return false;
+}
+
+/* A stream without a creator may be older than the shares, or an administrator's. */
+static bool is_exempt(const struct controller *c, const struct state_demand *d)
+{
+    const struct rights rights = lane_rights(c->o.node->lanes[0]);
+    struct caller holder = {.secure = true};
+    return strcmp(d->user, TENANT_OF_ACCOUNT) == 0 ||
+           (access_by_name(rights.access, d->account, d->user, &holder) == 0 &&
+            caller_is_administrator(&rights, &holder));
+}
+
+bool state_shares_admit_step(struct controller *c, const struct controller_entry *e, uint64_t limit)
+{
+    struct fair_pool *steps = &c->pools->steps;
+    steps->limit = limit;
+    if (c->rec.proposals == 0) {
+        fair_pool_clear(steps);
+    }
+    if (!settings_auth(c->settings)) {
+        return true;
+    }
+    /* Internal streams and automatic splits serve what was already admitted. */
+    struct state_demand d = state_demand_measure(c->map, e);
+    d.is_upkeep = true;
+    struct fair_pool *pool =
+        d.of[STATE_SHARDS] > 0 ? find_exhausted_pool(c, &d, RESERVE_NONE) : NULL;
+    if (pool != NULL && !is_exempt(c, &d)) {
+        char err[ERR_MAX];
+        reconciler_note(c, "new shards wait: %.250s", count_refusal(pool, &d, err));
+        return false;
+    }
+    const struct map_stream *s = cluster_map_stream_by_id(c->map, e->stream_id);
+    const struct tenant holder = s != NULL ? tenant_of_creator(s->account, s->creator)
+                                           : tenant_of_creator(d.account, d.user);
+    if (holder.account[0] == '\0') {
+        return true; /* the cluster's own work */
+    }
+    if (!fair_pool_admits(steps, &holder, 1)) {
+        steps->refusals++;
+        return false;
+    }
+    fair_pool_take(steps, &holder, 1);
+    return true;
+}
