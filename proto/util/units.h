@@ -15,8 +15,8 @@ enum {
 };
 
 /* Parses a whole number followed by B, KiB, MiB, GiB or TiB, or by the former suffixes k, m and g
- * in either case. A number without a suffix is multiplied by `bare_bytes`. Returns false if the text
- * is invalid or the result overflows. */
+ * in either case. A number without a suffix is multiplied by `bare_bytes`. Returns false if the
+ * text is invalid or the result overflows. */
 bool units_parse_size(const char *text, uint64_t bare_bytes, uint64_t *bytes);
 /* Like units_parse_size(), for the suffixes ms, s, m, h, d and w. */
 bool units_parse_duration(const char *text, uint64_t bare_ms, uint64_t *ms);

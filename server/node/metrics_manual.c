@@ -82,8 +82,8 @@ static const struct metric_advice {
      "SluicePoolRefusing", "rate(sluice_pool_refusals_total[5m]) > 0", "30m", "warning"},
     {"quota_used", "above 90 % of `sluice_quota_limit` for 15 minutes",
      "A user or account is near its quota of shards or stored bytes.",
-     "Run 'sluice quota usage'. Delete or trim streams, or raise the quota.", "SluiceQuotaNearlyUsed",
-     "sluice_quota_used > 0.9 * sluice_quota_limit", "15m", "warning"},
+     "Run 'sluice quota usage'. Delete or trim streams, or raise the quota.",
+     "SluiceQuotaNearlyUsed", "sluice_quota_used > 0.9 * sluice_quota_limit", "15m", "warning"},
     {"stream_hot_keys", "above 0 for 30 minutes",
      "A single partition key accounts for most of a shard's load, so splitting the shard would not "
      "help.",
