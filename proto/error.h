@@ -24,7 +24,7 @@ extern "C" {
     X(NOT_READY, 5, REJECTED, SAME, "the shard has no leader yet", \
       "retry; if the error persists, check that a majority of the nodes are running") \
     X(THROTTLED, 6, REJECTED, SAME, "the shard's throughput limit was exceeded", \
-      "reduce the rate, add shards, or disable the stream's limits") \
+      "reduce the rate, add shards, or raise the stream's limits or the quota") \
     X(BUSY, 7, REJECTED, SAME, "too many requests are in flight", \
       "reduce the number of requests in flight") \
     X(NO_SPACE, 8, REJECTED, SAME, "the node refuses writes because its disk is nearly full", "free disk space on the node or lower the retention") \

@@ -83,6 +83,8 @@
     X(STATEMENT, 114, statement, statement, statement_reply, CALL, statement, MESSAGE, READS) /* runs SQL on a worker; the reply's payload has the rows */ \
     X(JOB_STATUS, 116, job_status, job_status_query, job_status_reply, CALL, job_status, MESSAGE, READS) \
     X(JOB_PROGRESS, 118, job_progress, job_progress, job_progress_reply, NODES, job_progress, NONE, READS) \
+    X(ACTIVITY, 194, activity, activity, activity_reply, CALL, activity, NONE, READS) \
+    X(NODE_ACTIVITY, 196, node_activity, activity, activity_reply, NODES, activity, NONE, READS) \
     X(CONNECTION_TEST, 120, connection_test, connection_test, connection_test_reply, CALL, connection_test, MESSAGE, READS) /* a worker tests a connection */ \
     X(STREAM_TRIM, 140, stream_trim, stream_trim, stream_trim_reply, CALL, stream_trim, SHARD, \
       CHANGES) \

@@ -234,7 +234,7 @@
       "false, only their hash keys are shown.") \
     X(NUMBER, stream_metrics, "stream-metrics", 100, 0, 10000, CLUSTER, \
       "Maximum number of streams with per-stream metrics, selected in order of name. The same " \
-      "limit applies to the applications on each node.") \
+      "limit applies to each node's applications, and to its most active users and accounts.") \
     X(NUMBER, shard_read_calls_per_s, "shard-read-calls-per-s", 5, 0, 1099511627776, CLUSTER, \
       "Limit per shard on GetRecords calls and, separately, on GetShardIterator calls; 0 means " \
       "unlimited.") \

@@ -362,6 +362,9 @@ static void reader_retry(struct sluice_reader *r, const struct answer *a)
 {
     struct sluice_client *c = r->client;
     c->stats.retries++;
+    if (a->code == SLUICE_E_THROTTLED) { /* waiting for a quota is not a failure */
+        r->good_ns = client_now_ns(c);
+    }
     target_learn(&r->target, r->stream, r->shard, r->node, a);
     if (out_of_time(r)) {
         reader_end(r, a->code, a->message);

@@ -65,7 +65,7 @@ void fair_pool_deinit(struct fair_pool *pool)
     *pool = (struct fair_pool){0};
 }
 
-static uint64_t hash_names(const char *account, const char *user)
+uint64_t tenant_hash_names(const char *account, const char *user)
 {
     return hash_mix(hash_bytes(account, strlen(account))) ^ hash_bytes(user, strlen(user));
 }
@@ -82,7 +82,7 @@ static struct fair_share *find_share(const struct fair_pool *pool, const char *a
     if (pool->recent != NULL && share_has_names(pool->recent, account, user)) {
         return pool->recent;
     }
-    return ID_TABLE_FIND(&pool->shares, hash_names(account, user), struct fair_share, share,
+    return ID_TABLE_FIND(&pool->shares, tenant_hash_names(account, user), struct fair_share, share,
                          share_has_names(share, account, user));
 }
 
@@ -92,7 +92,7 @@ static struct fair_share *add_share(struct fair_pool *pool, const char *account,
     struct fair_share *share = xcalloc(1, sizeof *share);
     snprintf(share->account, sizeof share->account, "%s", account);
     snprintf(share->user, sizeof share->user, "%s", user);
-    id_table_add(&pool->shares, hash_names(account, user), share);
+    id_table_add(&pool->shares, tenant_hash_names(account, user), share);
     return share;
 }
 

@@ -25,6 +25,9 @@ struct tenant {
     bool administrator;
 };
 
+/* Returns the id of a user, or with "" of an account, in a hash table. */
+uint64_t tenant_hash_names(const char *account, const char *user);
+
 /* The state of a pool as one user sees it. Each amount includes the next. */
 struct fair_usage {
     uint64_t limit, total, account, user;

@@ -18,6 +18,7 @@
 #include "server/console/message_json.h"
 #include "server/control/controller.h"
 #include "server/control/lane_control.h"
+#include "server/native/activity.h"
 #include "server/native/connection.h"
 #include "server/state/cluster_map.h"
 #include "server/work/work.h"
@@ -235,6 +236,17 @@ static void reply_job_status(void *arg, int code, const Sluice__JobStatusReply *
     console_release(k);
 }
 
+static void reply_activity(void *arg, int code, const char *err, const Sluice__ActivityReply *m)
+{
+    struct console_call *k = arg;
+    if (code != 0) {
+        console_fail(k, code, err, NULL);
+    } else {
+        reply_with_payload(k, &m->base, NULL, 0);
+    }
+    console_release(k);
+}
+
 static void request_job_status_here(struct api_call *a)
 {
     struct console_call *k = a->call;
@@ -367,7 +379,8 @@ void api_request(struct console_call *k, const char *name)
     /* "stream" and "payload" travel outside the message. For requests that take neither, they stay
      * in the input and are rejected as unknown fields. */
     const bool via_client = !i->control && kind != FRAME_STATEMENT && kind != FRAME_JOB_STATUS &&
-                            kind != FRAME_CONNECTION_TEST && kind != FRAME_SCHEMA_GET;
+                            kind != FRAME_CONNECTION_TEST && kind != FRAME_SCHEMA_GET &&
+                            kind != FRAME_ACTIVITY;
     json_t *stream = json_incref(json_object_get(k->input, "stream")),
            *payload = json_incref(json_object_get(k->input, "payload"));
     if (via_client && (json_is_string(stream) || json_is_null(stream)) && kind != FRAME_INVOKE &&
@@ -389,6 +402,10 @@ void api_request(struct console_call *k, const char *name)
     a->message = message_from_json(i->message, k->input, err);
     if (a->message == NULL) {
         console_fail(k, SLUICE_E_INVALID, err, NULL);
+    } else if (kind == FRAME_ACTIVITY) { /* here an empty account means all */
+        console_hold(k);
+        activity_request(k->console->lane, &k->caller, (const Sluice__Activity *)a->message,
+                         reply_activity, k);
     } else if (check_required_fields(k, kind, a->message)) {
         fill_defaults(k, a->message);
         if (i->control) {

@@ -6,6 +6,7 @@
 #include "proto/base.h"
 #include "proto/base64.h"
 #include "server/console/console_impl.h"
+#include "server/lane/traffic.h"
 #include "server/state/cluster_map.h"
 
 enum { TIMEOUT_MS = 15000 };
@@ -146,6 +147,8 @@ void put_request(struct console_call *k)
     if (code != 0) {
         console_fail(k, code, NULL, NULL);
     } else {
+        traffic_charge(traffic_of(k->console->lane, &k->caller), QUOTA_BYTES_IN,
+                       p->key.len + p->data.len);
         try_put(p->producer, p);
     }
 }

@@ -29,6 +29,7 @@
 #include "proto/util/err.h"
 #include "server/console/console_impl.h"
 #include "server/console/records_decode.h"
+#include "server/lane/traffic.h"
 #include "server/state/map_compaction.h"
 #include "sluice.pb-c.h"
 
@@ -284,6 +285,8 @@ static void on_fetched(struct sluice_fetched *f, void *user)
         s->begun = true;
         s->first = min_u64(f->first_offset, s->compacted_first);
         s->end = f->end_offset;
+        traffic_charge(traffic_of(l->call->console->lane, &l->call->caller), QUOTA_BYTES_OUT,
+                       f->len);
         read_batches(s, f);
         s->closed = f->closed && s->offset >= f->next_offset;
     }

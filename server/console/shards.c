@@ -5,6 +5,7 @@
 #include "server/access/rights.h"
 #include "server/audit/audit.h"
 #include "server/console/console_impl.h"
+#include "server/lane/traffic.h"
 
 const struct map_stream *console_stream(struct console_call *k, const char *name, uint8_t kind)
 {
@@ -22,6 +23,11 @@ const struct map_stream *console_stream(struct console_call *k, const char *name
                                             .caller = &k->caller,
                                             .outcome = AUDIT_DENIED,
                                             .reason = reason});
+    }
+    if (code == 0 && (kind == FRAME_PUT || kind == FRAME_FETCH) &&
+        traffic_delay_ms(traffic_of(l, &k->caller),
+                         kind == FRAME_PUT ? QUOTA_BYTES_IN : QUOTA_BYTES_OUT, 0, reason) > 0) {
+        code = SLUICE_E_THROTTLED;
     }
     if (code != 0) {
         console_fail(k, code, reason, NULL);

@@ -166,6 +166,8 @@ struct fair_pool *http_server_connections(struct http_server *s);
 bool http_connection_is_of(const struct http_request *r, const struct tenant *tenant);
 /* Counts the request's connection for an authenticated user, instead of for its previous one. */
 void http_connection_set_user(struct http_request *r, const struct tenant *tenant);
+/* Runs release(arg) when the connection stops counting for the user that was set last. */
+void http_connection_on_release(struct http_request *r, void (*release)(void *arg), void *arg);
 /* Counts the memory of the request and its response for an authenticated user. Returns false if the
  * user has exceeded their share; the owner should then refuse the request. */
 bool http_request_set_tenant(struct http_request *r, struct tenant_key tenant);

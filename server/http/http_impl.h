@@ -209,6 +209,8 @@ struct conn {
     union { struct h1 h1; struct h2 h2; };
 
     struct fair_share *share; /* in http_server.users; NULL until a request is authenticated */
+    void (*release_user)(void *arg); /* http_connection_on_release(), or NULL */
+    void *release_arg;
     struct tenant_key source; /* its address, for which `in` counts */
     struct tenant_key tenant; /* of its last authenticated request, which had `claim` */
     uint32_t claim;

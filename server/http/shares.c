@@ -100,6 +100,17 @@ void conn_release_share(struct conn *c)
 {
     fair_pool_release(&c->server->users, c->share, c->share != NULL);
     c->share = NULL;
+    if (c->release_user != NULL) {
+        c->release_user(c->release_arg);
+        c->release_user = NULL;
+    }
+}
+
+void http_connection_on_release(struct http_request *pub, void (*release)(void *arg), void *arg)
+{
+    struct conn *c = container_of(pub, struct request, pub)->conn;
+    c->release_user = release;
+    c->release_arg = arg;
 }
 
 void http_connection_set_user(struct http_request *pub, const struct tenant *tenant)

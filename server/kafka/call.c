@@ -106,6 +106,9 @@ static bool encode_response(struct kafka_exchange *x)
         x->closes = response->error_code != 0; /* a bare token cannot report an error */
         return true;
     }
+    if (x->call.caller->kind == CALLER_USER) {
+        kafka_throttle_finish(&x->call);
+    }
     struct out_buffer *splices = x->call.api->key == KAFKA_API_FETCH ? &x->splices : NULL;
     return kafka_encode_response(&x->header, x->call.response, &x->encoded, splices);
 }
@@ -308,7 +311,9 @@ void kafka_exchange_start(struct kafka_connection *c, uint8_t *frame, size_t len
     x->held = len;
     c->held += len;
     if (prepare_call(x)) {
-        kafka_handler_find(x->call.api)(&x->call);
+        if (c->caller.kind != CALLER_USER || kafka_throttle_admits(x)) {
+            kafka_handler_find(x->call.api)(&x->call);
+        }
         charge_arena(x);
     } else {
         kafka_call_finish(&x->call);

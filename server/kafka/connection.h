@@ -84,6 +84,13 @@ struct kafka_large_frame {
     struct fair_share *share;
 };
 
+struct kafka_throttle {
+    struct env_timer timer;
+    uint64_t until_ms; /* the end of the latest pause, or 0 */
+    bool muted;
+    bool waited; /* the next request has been muted before */
+};
+
 struct kafka_connection {
     struct env_conn conn;
     struct env_task task;
@@ -123,6 +130,7 @@ struct kafka_connection {
 
     struct handshake handshake; /* with auth = on, pending until it is authenticated */
     struct client_slot slot;
+    struct kafka_throttle throttle;
 };
 
 /* ---- front.c ---- */
@@ -179,6 +187,17 @@ void kafka_exchange_free(struct kafka_exchange *x);
 void kafka_controls_cancel(struct kafka_exchange *x);
 /* Frees the call's controller requests without their callbacks. */
 void kafka_controls_drop(struct kafka_exchange *x);
+
+/* ---- throttle.c: for connections of users ---- */
+
+/* Returns true if the next request has to wait for a quota. The connection is woken afterward. */
+bool kafka_throttle_mutes(struct kafka_connection *c, int api_key, size_t len);
+/* Charges a decoded request. Returns false if it has responded in place of the handler. */
+bool kafka_throttle_admits(struct kafka_exchange *x);
+/* Charges a response, and sets its throttle_time_ms. */
+void kafka_throttle_finish(struct kafka_call *call);
+/* Returns true if a quota has delayed the connection in the last seconds. */
+bool kafka_throttle_is_recent(const struct kafka_connection *c);
 
 /* ---- authentication.c ---- */
 

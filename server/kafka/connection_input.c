@@ -46,10 +46,15 @@ static struct kafka_large_frame take_large_frame(struct kafka_connection *c)
     return frame;
 }
 
-void kafka_input_discard(struct kafka_connection *c)
+static void stop_waiting(struct kafka_connection *c)
 {
     gate_cancel(c->front->memory, &c->memory_waiter);
     gate_cancel(&c->front->lane->intake->round, &c->time_waiter);
+}
+
+void kafka_input_discard(struct kafka_connection *c)
+{
+    stop_waiting(c);
     free(take_large_frame(c).data);
 }
 
@@ -158,6 +163,11 @@ bool kafka_input_process(struct kafka_connection *c)
         }
         if (!is_complete && !is_large) {
             return false;
+        }
+        if (c->caller.kind == CALLER_USER && has_key &&
+            kafka_throttle_mutes(c, be16toh(get_u16(next + KAFKA_LENGTH_SIZE)), len)) {
+            stop_waiting(c);
+            return is_complete;
         }
         if (!lane_admits(c, is_produce, is_large)) {
             return is_complete;

@@ -4,6 +4,7 @@
 #include <inttypes.h>
 
 #include "server/lane/lane_pools.h"
+#include "server/lane/traffic.h"
 
 void admission_open(struct lane *l)
 {
@@ -73,8 +74,9 @@ bool admission_take(struct lane *l, const struct caller *caller, struct client_s
     const struct tenant tenant = tenant_of_caller(caller);
     if (caller->kind == CALLER_NODE ? pool->used < l->admission->nodes_max
                                     : lane_pool_admits(l, pool, caller, 1)) {
-        *slot = (struct client_slot){.share = fair_pool_take(pool, &tenant, 1), .taken = true};
-        return true;
+        slot->taken = traffic_connect(l, caller, &slot->user, err);
+        slot->share = fair_pool_take(pool, &tenant, slot->taken);
+        return slot->taken;
     }
     pool->refusals++;
     if (tenant.user == NULL) {
@@ -90,6 +92,7 @@ void admission_release(struct lane *l, struct client_slot *slot)
 {
     if (slot->taken) {
         fair_pool_release(&l->admission->clients, slot->share, 1);
+        traffic_disconnect(&slot->user);
         *slot = (struct client_slot){0};
     }
 }

@@ -21,6 +21,7 @@ struct handshake {
 struct client_slot {
     struct fair_share *share;
     bool taken;
+    struct traffic_user *user; /* counts it for the connection quota, or is NULL */
 };
 
 struct admission {

@@ -138,6 +138,8 @@ struct lane {
     struct fair_pool job_gathers;  /* lane 0: status requests in flight (job_gather.h) */
     struct sign_on_service *sign_on; /* lane 0: server/oidc/; NULL until it is needed */
     struct fair_pool disk_bytes;   /* other lanes than 0 count only refusals (disk_shares.c) */
+    struct lane_traffic *traffic;  /* the bytes and connections of its users (traffic.h) */
+    struct fair_pool activity_requests; /* lane 0: server/native/activity.h */
 };
 
 /* A replica that was removed, or is lost (recovery could not vouch for its votes): its group is never created here again, only joined under a newer generation. */

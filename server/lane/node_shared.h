@@ -1,8 +1,8 @@
 /* node_shared.h: node-wide data that all lanes read. The node (server/node/) fills it in before any
  * lane runs.
  *
- * Any thread may read it, because nothing but atomic counters changes while lanes run. `audit`
- * may be used only on lane 0. The TLS contexts are reloaded in place. */
+ * Any thread may read it, because only atomic counters and `traffic` change while lanes run.
+ * `audit` may be used only on lane 0. The TLS contexts are reloaded in place. */
 #ifndef SLUICE_NODE_SHARED_H
 #define SLUICE_NODE_SHARED_H
 
@@ -41,6 +41,7 @@ struct node_shared {
     struct audit *audit;        /* the audit log; NULL if none is kept */
     struct node_memory *memory; /* server/lane/node_memory.h */
     struct stall_board *stalls; /* the lanes' progress, in atomic fields (stall.h) */
+    struct traffic_board *traffic; /* users' counters and quotas, with its own lock (traffic.h) */
 };
 
 #endif

@@ -19,6 +19,8 @@
 #include "server/compaction/compactor.h"
 #include "server/kafka/groups/coordinator.h"
 #include "server/lane/node_memory.h"
+#include "server/lane/traffic.h"
+#include "server/native/activity.h"
 #include "server/native/connection.h"
 #include "server/node/heap_trim.h"
 #include "server/node/lane_forget.h"
@@ -37,6 +39,9 @@ struct lane *lane_make(struct node *n, unsigned number)
     l->node = &n->shared;
     l->number = number;
     l->settings = *node_config_settings(n);
+    traffic_open_lane(l);
+    fair_pool_init(&l->activity_requests, &l->pools, "activity_requests",
+                   number == 0 ? ACTIVITY_REQUESTS_MAX : 0);
     admission_open(l);
     fair_pool_init(&l->disk_bytes, &l->pools, "disk_bytes", 0);
     intake_open(l);
@@ -67,6 +72,8 @@ void lane_free(struct lane *l)
     usage_counts_deinit(&l->usage);
     meters_deinit(&l->meters);
     fair_pool_deinit(&l->disk_bytes);
+    traffic_close_lane(l);
+    fair_pool_deinit(&l->activity_requests);
     while (l->past != NULL) {
         struct lane_past *p = l->past;
         l->past = p->next;
@@ -301,6 +308,7 @@ static void tick(struct env_timer *t)
         read_pacer_tick(l);
         compaction_tick(l);
         connections_tick(l);
+        traffic_tick_lane(l);
         unlink_removed_nodes(l);
         if (l->kafka != NULL) {
             kafka_front_tick(l->kafka);

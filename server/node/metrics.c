@@ -15,6 +15,7 @@
 #include "server/aws/aws_model.h"
 #include "server/kafka_listeners.h"
 #include "server/node/memory_stats.h"
+#include "server/node/traffic_metrics.h"
 
 static void add_histogram(struct metrics_histogram *sum, const struct metrics_histogram *h)
 {
@@ -625,6 +626,7 @@ char *metrics_text(const struct node_metrics *m, size_t *len)
         say_cloudwatch(&t, m->cloudwatch, m->n_cloudwatch);
     }
     pool_totals_print(&m->pools, &t);
+    traffic_metrics_print(m->traffic, m->n_traffic, m->applications_max, &t);
     say_applications(&t, m);
     print_jobs(&t, m);
     if (m->controller_leader) {

@@ -65,6 +65,8 @@ struct node_metrics {
     struct stream_stats *by_stream; /* controller_stream_stats() */
     size_t n_by_stream;
     struct pool_totals pools;
+    struct traffic_row *traffic; /* traffic_copy_rows() */
+    size_t n_traffic;
 };
 /* Adds one lane's figures to the sum. Any of the three stats may be NULL. */
 void metrics_add(struct node_metrics *sum, const struct lane_metrics *m, const struct journal_stats *j, const struct groups_stats *g, const struct links_stats *l);

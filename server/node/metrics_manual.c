@@ -6,6 +6,7 @@
 
 #include "proto/base.h"
 #include "server/kafka_listeners.h"
+#include "server/lane/traffic.h"
 #include "server/node/manual.h"
 #include "server/node/metrics.h"
 
@@ -283,6 +284,9 @@ static char *all_metrics_text(void)
     m->quotas = (struct quota_table){.rows = &quota, .n = 1};
     m->by_stream = &stream;
     m->n_by_stream = 1;
+    struct traffic_row traffic[] = {{.account = "a"}, {.account = "a", .user = "u"}};
+    m->traffic = traffic;
+    m->n_traffic = ARRAY_LEN(traffic);
     m->pools = (struct pool_totals){.pools = &(struct fair_pool){.name = "p"}, .n = 1};
     size_t len;
     char *text = metrics_text(m, &len);

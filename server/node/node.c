@@ -16,6 +16,7 @@
 #include "server/access/administrator.h"
 #include "server/keys/secret.h"
 #include "server/lane/node_memory.h"
+#include "server/lane/traffic.h"
 #include "server/shard/request.h"
 #include "server/node/node_config.h"
 #include "server/node/node_impl.h"
@@ -165,6 +166,7 @@ static void start_undo(struct node *n)
     node_config_close(n);
     identity_close(n->shared.env, &n->shared.identity);
     free(n->shared.memory);
+    traffic_board_free(n->shared.traffic);
     free(n);
 }
 
@@ -233,6 +235,7 @@ int node_start(struct env *env, const struct settings *settings, struct node **o
     node_config_open(n);
     count_lanes(n);
     divide_memory(n);
+    n->shared.traffic = traffic_board_new();
     for (unsigned i = 0; i < n->shared.n_lanes; i++) {
         n->shared.lanes[i] = lane_make(n, i);
     }
@@ -533,6 +536,7 @@ static void finish_stop(struct node *n)
     void (*done)(void *) = n->stop_done;
     void *arg = n->stop_arg;
     free(n->shared.memory);
+    traffic_board_free(n->shared.traffic);
     free(n);
     if (done != NULL) {
         done(arg);

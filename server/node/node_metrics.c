@@ -9,6 +9,7 @@
 #include "server/keys/secret.h"
 #include "server/kafka/front.h"
 #include "server/lane/node_memory.h"
+#include "server/lane/traffic.h"
 #include "server/node/memory_stats.h"
 #include "server/node/node_config.h"
 #include "server/node/node_impl.h"
@@ -75,6 +76,7 @@ static void add_node(struct gather *g)
     m->stalls = atomic_load(&n->stalls.stalls);
     env_usage(n->shared.env, &m->process);
     m->kafka_listeners = &n->kafka;
+    m->traffic = traffic_copy_rows(n->shared.traffic, env_now_ms(n->shared.env), &m->n_traffic);
     m->has_certificate = n->shared.tls != NULL;
     m->certificate_left_s = node_tls_left_s(n);
     struct keys_stats keys = {0};
@@ -142,6 +144,7 @@ static void finish(struct gather *g)
     g->done(g->arg, &g->sum);
     free(g->sum.quotas.rows);
     free(g->sum.by_stream);
+    free(g->sum.traffic);
     pool_totals_free(&g->sum.pools);
     free(g->sum.applications);
     free(g->sum.kafka_groups.samples);

@@ -70,6 +70,7 @@ static const struct {
     {FRAME_JOB_CHANGE,
      "Create, update, pause, resume or delete a delivery, function, mapping or query"},
     {FRAME_JOB_LIST, "List deliveries, functions, mappings and queries"},
+    {FRAME_ACTIVITY, "Get the current traffic, connections and pool use of users and accounts"},
     {FRAME_JOB_STATUS,
      "Get the state, lag and counters of deliveries, functions, mappings or queries"},
     {FRAME_CONNECTION_CHANGE, "Create, update or delete a connection"},

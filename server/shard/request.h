@@ -203,6 +203,7 @@ void request_statement(struct request *r, const struct frame *f);
 void request_connection_test(struct request *r, const struct frame *f);
 void request_sign_on(struct request *r, const struct frame *f);
 void request_schema_get(struct request *r, const struct frame *f);
+void request_activity(struct request *r, const struct frame *f);
 void request_job_status(struct request *r, const struct frame *f);
 void request_job_progress(struct request *r, const struct frame *f);
 void request_work_take(struct request *r, const struct frame *f);

@@ -12,6 +12,7 @@
 
 #include "proto/base.h"
 #include "server/shard/shard_compacted.h"
+#include "server/shard/shard_quota.h"
 #include "server/tiering/shard/tier_guard.h"
 #include "sluice.pb-c.h"
 
@@ -215,6 +216,7 @@ static void read_done(struct shard_batches *b)
     if (r->u.fetch.shared) {
         quota_take(&s->read_payload, min_u64(shard_batches_weight(b, r->u.fetch.offset), SHARD_FETCH_BYTES_MAX), env_now_ms(s->lane->env));
     }
+    traffic_charge(shard_quota_user(s, r), QUOTA_BYTES_OUT, read->bytes);
     s->read_bytes += read->bytes;
     s->read_records += records;
     m->fetch_bytes_total += read->bytes;
@@ -293,6 +295,13 @@ static void step(struct shard *s, struct request *r, bool may_wait)
     if (lost && f->offset <= s->state.next) {
         fail(s, r, SLUICE_E_AHEAD, NULL, leader_node(s));
         return;
+    }
+    struct traffic_user *user = f->offset < s->state.next ? shard_quota_user(s, r) : NULL;
+    if (user != NULL) {
+        f->max_bytes = (uint32_t)traffic_limit_read(user, wanted_bytes(f));
+        if (shard_quota_refuses(user, r)) {
+            return;
+        }
     }
     uint64_t first = shard_first_readable(s);
     if (f->offset < first && shard_compacted_serves(s, r)) {

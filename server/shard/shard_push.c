@@ -17,6 +17,7 @@
 #include "proto/base.h"
 #include "server/lane/intake.h"
 #include "server/shard/shard_compacted.h"
+#include "server/shard/shard_quota.h"
 #include "server/shard/shard_settings.h"
 #include "server/tiering/shard/tier_guard.h"
 #include "sluice.pb-c.h"
@@ -51,6 +52,7 @@ struct subscription {
     int end;                        /* not 0: a last push with this code is due */
     const char *why;
     uint32_t leader;
+    uint64_t quota_turn_ms;         /* its user's quota delays it until then */
 };
 
 static void step(struct subscription *u);
@@ -184,6 +186,7 @@ static void read_done(struct shard_batches *b)
     }
     u->offset = read->read.next_offset;
     u->pushed_ms = now;
+    traffic_charge(shard_quota_user(s, u->request), QUOTA_BYTES_OUT, read->bytes);
     s->read_bytes += read->bytes;
     s->read_records += records;
     s->lane->metrics.push_bytes_total += read->bytes;
@@ -210,6 +213,7 @@ static void read_more(struct subscription *u, bool compacted)
 {
     struct shard *s = u->shard;
     uint64_t want = min_u64((uint64_t)u->credit, shard_limited(s) ? SHARD_PUSH_LIMITED_BYTES : SHARD_PUSH_BYTES);
+    want = traffic_limit_read(shard_quota_user(s, u->request), want);
     uint64_t connection = u->request->conn_id;
     struct shard_batches *b = &u->batches;
     switch (compacted ? shard_compacted_read(b, connection, u->offset, want, 0)
@@ -225,6 +229,17 @@ static void read_more(struct subscription *u, bool compacted)
 static void timer_over(struct env_timer *t)
 {
     step(container_of(t, struct subscription, timer));
+}
+
+/* Returns how long the user's quota delays the next push. New records and credit do not shorten the
+ * wait, or a busy shard would take the turns of all others. */
+static uint64_t wait_for_quota(struct subscription *u, uint64_t now)
+{
+    if (now >= u->quota_turn_ms) {
+        struct traffic_user *user = shard_quota_user(u->shard, u->request);
+        u->quota_turn_ms = now + traffic_delay_ms(user, QUOTA_BYTES_OUT, 0, NULL);
+    }
+    return u->quota_turn_ms - now;
 }
 
 static void step(struct subscription *u)
@@ -258,6 +273,9 @@ static void step(struct subscription *u)
         }
         if (u->offset < s->state.next && u->credit > 0) {
             uint64_t rate_ms = shard_limited(s) ? quota_wait_ms(&u->place->bytes, 1, now) : 0;
+            if (rate_ms == 0) {
+                rate_ms = wait_for_quota(u, now);
+            }
             if (rate_ms == 0) {
                 read_more(u, below_log);
                 return;

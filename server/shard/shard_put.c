@@ -15,6 +15,7 @@
 #include "server/shard/heat.h"
 #include "server/shard/shard.h"
 #include "server/shard/shard_put_kafka.h"
+#include "server/shard/shard_quota.h"
 #include "server/tiering/shard/tier_guard.h"
 #include "sluice.pb-c.h"
 #include "server/tiering/store/lane_store.h"
@@ -346,6 +347,10 @@ static bool step_put(struct shard *s, struct request *r)
     if (s->lane->map != NULL && s->lane->map->has_excess && refused_by_storage_quota(s, r)) {
         return true;
     }
+    struct traffic_user *user = shard_quota_user(s, r);
+    if (user != NULL && shard_quota_refuses(user, r)) {
+        return true; /* not counted as heat, because more shards would not help */
+    }
     if (put->state == PUT_NEW) {
         heat_add(heat_of(s), &put->header);
     }
@@ -398,6 +403,9 @@ static bool step_put(struct shard *s, struct request *r)
     }
     r->payload = NULL; /* the Raft log's now */
     put->state = PUT_PROPOSED;
+    if (user != NULL) {
+        traffic_charge(user, QUOTA_BYTES_IN, r->payload_len);
+    }
     env_point(s->lane->env, POINT_PUT_PROPOSED);
     s->next_in_flight += put->header.record_count;
     s->time_in_flight = time_ms;

@@ -450,6 +450,7 @@ CLUSTER = [
     ),
     native("hello as-front", "", lambda t: {"front": True}, closed=DENIED),
     native("ping", "", lambda t: {}, own_account=True),
+    native("activity", "", lambda t: {}, own_account=True),
     native("account", "kinesis:DescribeAccountSettings *", lambda t: {"account": t.account}),
     native(
         "account change",
@@ -564,6 +565,7 @@ CLUSTER = [
     for_nodes("report", lambda t: {"node": 1, "stopping": True}),
     for_nodes("form", lambda t: {"node": 4, "blank": True}),
     for_nodes("shard_producers", lambda t: {"shard": 1}),
+    for_nodes("node_activity", lambda t: {}),
     for_nodes("job_progress", lambda t: {"groups": [2]}),
     for_nodes("usage_report"),
     for_nodes("chronicle_report"),

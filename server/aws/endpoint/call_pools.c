@@ -3,6 +3,7 @@
 
 #include "server/http/http_close.h"
 #include "server/lane/node_memory.h"
+#include "server/lane/traffic.h"
 
 /* Limits of each lane. */
 enum { LOOKUPS_MAX = 16, KEY_IMPORTS_MAX = 4, SERVICE_CALLS_MAX = 1024, PRODUCERS_MAX = 512 };
@@ -72,6 +73,27 @@ bool call_memory_admits(struct call *c, struct atomic_pool *pool, uint64_t n)
     return admitted;
 }
 
+static bool refuse_for_quota(struct call *c, const char *reason)
+{
+    char message[ERR_MAX];
+    err_set(message, "Rate exceeded: %s.", reason);
+    call_throttle(c, message);
+    return false;
+}
+
+bool call_check_quota(struct call *c, enum quota_kind direction)
+{
+    char err[ERR_MAX];
+    return traffic_delay_ms(traffic_of(c->k->lane, &c->caller), direction, 0, err) == 0 ||
+           refuse_for_quota(c, err);
+}
+
+static void release_connection(void *arg)
+{
+    struct traffic_user *user = arg;
+    traffic_disconnect(&user);
+}
+
 static bool admit_connection(struct call *c, const struct tenant *tenant)
 {
     struct fair_pool *pool = http_server_connections(c->http->server);
@@ -79,7 +101,14 @@ static bool admit_connection(struct call *c, const struct tenant *tenant)
         http_close_after(c->http);
         return call_refuse_share(c, pool->name);
     }
+    struct traffic_user *user = NULL;
+    char err[ERR_MAX];
+    if (!traffic_connect(c->k->lane, &c->caller, &user, err)) {
+        http_close_after(c->http);
+        return refuse_for_quota(c, err);
+    }
     http_connection_set_user(c->http, tenant);
+    http_connection_on_release(c->http, release_connection, user);
     return true;
 }
 

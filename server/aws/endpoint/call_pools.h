@@ -2,6 +2,7 @@
 #ifndef SLUICE_AWS_CALL_POOLS_H
 #define SLUICE_AWS_CALL_POOLS_H
 
+#include "proto/quota_kinds.h"
 #include "server/aws/endpoint/call.h"
 #include "server/lane/lane_pools.h"
 
@@ -21,5 +22,7 @@ bool call_pool_admits(const struct call *c, struct fair_pool *pool, uint64_t n);
 bool call_memory_admits(struct call *c, struct atomic_pool *pool, uint64_t n);
 /* Counts one item for the caller, and returns the share to release it from. */
 struct fair_share *call_pool_take(const struct call *c, struct fair_pool *pool);
+/* Returns false, with the call throttled, if the caller's byte quota is used up. */
+bool call_check_quota(struct call *c, enum quota_kind direction);
 
 #endif

@@ -14,6 +14,7 @@
 #include "server/aws/kinesis/kinesis_meters.h"
 #include "server/aws/kinesis/kinesis_text.h"
 #include "server/lane/node_memory.h"
+#include "server/lane/traffic.h"
 
 enum {
     GET_BYTES_MAX = 10 << 20,       /* keys and data of one answer */
@@ -305,12 +306,18 @@ static void get_answer(struct get *g, const struct sluice_fetched *f)
 
 static void fetched(struct sluice_fetched *f, void *user);
 
+static struct traffic_user *get_user(const struct get *g)
+{
+    return traffic_of(g->k->lane, &g->call->caller);
+}
+
 static int fetch_more(struct get *g)
 {
-    const struct sluice_fetch_options o = {.offset = g->next, .from_horizon = true, .stream_id = g->it.stream, .max_records = g->limit - g->records, .timeout_ms = GET_MS, .shared = true,
+    struct sluice_fetch_options o = {.offset = g->next, .from_horizon = true, .stream_id = g->it.stream, .max_records = g->limit - g->records, .timeout_ms = GET_MS, .shared = true,
                                            .max_bytes = crowded(g->k) ? FETCH_BYTES_CROWDED : FETCH_BYTES, .continued = g->rounds > 0,
                                            .previous_ms = g->it.previous_ms,
                                            .accepts = BATCH_ACCEPTS_SPARSE | BATCH_ACCEPTS_ZSTD};
+    o.max_bytes = (uint32_t)traffic_limit_read(get_user(g), o.max_bytes);
     g->rounds++;
     int code = front_fetch(g->client, g->stream, g->it.shard, &o, fetched, g, &g->fetch);
     if (code == 0) {
@@ -368,6 +375,7 @@ static void fetched(struct sluice_fetched *f, void *user)
     gather(g, f->len);
     size_t written = g->call->writer.bytes;
     bool referred = false, sound = true;
+    const uint64_t bytes_before = g->bytes;
     for (size_t pos = 0; pos < f->len && sound && !g->full;) {
         uint32_t len = get_u32(f->data + pos + 4); /* checked when it came */
         sound = write_batch(g, f->data + pos, len, f->shard_created_s, &referred);
@@ -387,7 +395,9 @@ static void fetched(struct sluice_fetched *f, void *user)
         get_fail(g, SLUICE_E_CORRUPT, "a batch's records are malformed");
         return;
     }
-    if (!wants_more(g, f) || fetch_more(g) != 0) {
+    struct traffic_user *reader = get_user(g);
+    traffic_charge(reader, QUOTA_BYTES_OUT, g->bytes - bytes_before);
+    if (!wants_more(g, f) || traffic_debt_ms(reader, QUOTA_BYTES_OUT) > 0 || fetch_more(g) != 0) {
         get_answer(g, f);
     }
 }
@@ -441,7 +451,7 @@ void kinesis_GetRecords(struct call *c)
     if (s == NULL || call_dry_run_on(c, s)) {
         return;
     }
-    if (!admit_read(c, it.shard, s->name)) {
+    if (!call_check_quota(c, QUOTA_BYTES_OUT) || !admit_read(c, it.shard, s->name)) {
         return;
     }
     struct front_client *client = call_client(c);

@@ -8,8 +8,10 @@
 #include <string.h>
 
 #include "proto/base.h"
+#include "server/aws/endpoint/call_pools.h"
 #include "server/aws/kinesis/kinesis_meters.h"
 #include "server/aws/kinesis/kinesis_put.h"
+#include "server/lane/traffic.h"
 #include "server/state/stream_quota.h"
 #include "server/tiering/store/store_role.h"
 
@@ -400,6 +402,9 @@ static void put_abandoned(struct call *c)
 
 void put_begin(struct call *c, const struct map_stream *s, const struct aws_value *records, struct put_slot *slots, uint32_t n, uint64_t bytes, void (*answer)(struct put_call *p))
 {
+    if (!call_check_quota(c, QUOTA_BYTES_IN)) {
+        return;
+    }
     struct put_call *p = arena_alloc(&c->arena, sizeof *p);
     if (p == NULL) {
         call_fail_text(c, AWS_E_ServiceUnavailable,
@@ -415,6 +420,7 @@ void put_begin(struct call *c, const struct map_stream *s, const struct aws_valu
     call_hold(c);
     c->user = p;
     c->abandoned = put_abandoned;
+    traffic_charge(traffic_of(c->k->lane, &c->caller), QUOTA_BYTES_IN, bytes);
     put_producer_use(p);
 }
 

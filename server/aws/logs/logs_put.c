@@ -180,6 +180,7 @@ static void produce_events(struct sluice_producer *producer, void *user)
         const struct batch_extras time = {.has_timestamp = true,
                                           .timestamp_ms = get_event_time(u->events, u->next)};
         int code = sluice_producer_put_extras(producer, &record, &time, on_event_stored, q);
+        logs_charge_quota(q, QUOTA_BYTES_IN, code == 0 ? record.data_len : 0);
         if (code != 0 && code != SLUICE_E_BUSY) {
             u->code = code;
             u->end = u->next;
@@ -226,7 +227,7 @@ static void put_events(struct logs_request *q)
     struct logs_upload *u = q->state = xcalloc(1, sizeof *u);
     q->cleanup = close_upload;
     u->events = json_object_get(q->input, "logEvents");
-    if (!check_events(q, u->events)) {
+    if (!check_events(q, u->events) || !logs_check_quota(q, QUOTA_BYTES_IN)) {
         return;
     }
     select_events(q, u);

@@ -8,6 +8,7 @@
 #include "proto/util/json_scan.h"
 #include "server/access/log_rights.h"
 #include "server/access/request_context.h"
+#include "server/lane/traffic.h"
 
 #define UNAVAILABLE "ServiceUnavailableException"
 
@@ -63,6 +64,21 @@ void logs_fail(struct logs_request *q, const char *exception, const char *format
 void logs_fail_token(struct logs_request *q)
 {
     logs_fail_invalid(q, "The specified nextToken is invalid.");
+}
+
+bool logs_check_quota(struct logs_request *q, enum quota_kind direction)
+{
+    char err[ERR_MAX];
+    if (traffic_delay_ms(traffic_of(q->call->k->lane, &q->call->caller), direction, 0, err) == 0) {
+        return true;
+    }
+    logs_fail(q, "ThrottlingException", "Rate exceeded: %s.", err);
+    return false;
+}
+
+void logs_charge_quota(const struct logs_request *q, enum quota_kind direction, uint64_t bytes)
+{
+    traffic_charge(traffic_of(q->call->k->lane, &q->call->caller), direction, bytes);
 }
 
 void logs_fail_native(struct logs_request *q, int code, const char *message)

@@ -8,6 +8,7 @@
 
 #include <jansson.h>
 
+#include "proto/quota_kinds.h"
 #include "server/aws/endpoint/service.h"
 #include "server/state/map_log_group.h"
 
@@ -57,6 +58,9 @@ void logs_fail(struct logs_request *q, const char *exception, const char *format
 void logs_fail_token(struct logs_request *q);
 /* Fails with the exception for a native error code. */
 void logs_fail_native(struct logs_request *q, int code, const char *message);
+/* Returns false, with the request failed, if the caller's byte quota is used up. */
+bool logs_check_quota(struct logs_request *q, enum quota_kind direction);
+void logs_charge_quota(const struct logs_request *q, enum quota_kind direction, uint64_t bytes);
 /* Sends a request to a shard. `then` also receives errors. */
 void logs_call_shard(struct logs_request *q, enum frame_kind kind, const ProtobufCMessage *m,
                      const struct sluice_call_options *o, logs_callback then);

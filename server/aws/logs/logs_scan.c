@@ -173,6 +173,7 @@ static void process_fetched(struct logs_request *q, const struct sluice_fetched 
     struct logs_scan *s = q->state;
     size_t first = s->n_events;
     uint64_t next = f->offset;
+    logs_charge_quota(q, QUOTA_BYTES_OUT, f->len);
     int code = scan_fetched(s, f, &next);
     if (code == SLUICE_E_LIMIT) {
         logs_fail_invalid(q, "The filter pattern needs too many steps for a message. Simplify it.");
@@ -266,6 +267,9 @@ static void on_range_found(struct logs_request *q, const struct sluice_result *r
 
 void logs_scan_run(struct logs_request *q)
 {
+    if (!logs_check_quota(q, QUOTA_BYTES_OUT)) {
+        return;
+    }
     Sluice__Position m = SLUICE__POSITION__INIT;
     m.kind = SLUICE__POSITION__KIND__LATEST; /* only this kind confirms the leader */
     logs_call_position(q, &m, on_range_found);

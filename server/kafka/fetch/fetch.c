@@ -5,6 +5,7 @@
 #include "server/kafka/fetch/fetch_impl.h"
 #include "server/kafka/fetch/read_ahead.h"
 #include "server/kafka/handlers.h"
+#include "server/lane/traffic.h"
 
 enum {
     PARTITIONS_MAX = 32768,
@@ -113,7 +114,8 @@ static void send_response(struct kafka_fetch *f, bool timed_out)
         }
     }
     env_timer_close(&f->timer);
-    if (served != NULL && !skipped) { /* a skipped partition has the next turn */
+    /* A skipped partition has the next turn. */
+    if (served != NULL && !skipped && !kafka_throttle_is_recent(f->call->connection)) {
         read_ahead_continue(served);
     } else {
         read_ahead_discard(c);
@@ -348,6 +350,7 @@ static void on_fetch_topics(struct kafka_call *call, void *user)
     f->deadline_ms = f->began_ms + clamp_field(request->max_wait_ms, WAIT_MAX_MS);
     f->min_bytes = clamp_field(request->min_bytes, RESPONSE_BYTES_MAX);
     f->max_bytes = clamp_field(request->max_bytes, RESPONSE_BYTES_MAX);
+    f->max_bytes = traffic_limit_read(traffic_of(call->lane, call->caller), f->max_bytes);
     for (unsigned i = 0; i < PARTITION_STATES; i++) {
         TAILQ_INIT(&f->lists[i]);
     }

@@ -218,6 +218,7 @@ STORY(whatever_he_sends)
             code = requests[i].kind == kind ? request_code(c, kind, requests[i].message) : code;
         }
         switch (kind) {
+        case FRAME_ACTIVITY: /* shows callers their own use */
         case FRAME_PING: code = request_code(c, kind, &empty) == 0 ? SLUICE_E_DENIED : -3; break; /* the only one */
         case FRAME_PUT: code = put(c, NULL, 0, 1).code; break;
         case FRAME_FETCH: code = fetch(c, 0, 0).code; break;

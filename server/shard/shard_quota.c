@@ -1,0 +1,42 @@
+/* See shard_quota.h. */
+#include "server/shard/shard_quota.h"
+
+static bool holds_log_events(const struct shard *s)
+{
+    const struct cluster_map *map = s->lane->map;
+    const struct map_stream *stream =
+        map != NULL ? cluster_map_stream_by_id(map, s->state.identity.stream_id) : NULL;
+    return stream != NULL && internal_stream_is(stream->name, INTERNAL_LOG_EVENTS);
+}
+
+struct traffic_user *shard_quota_find_user(struct shard *s, const struct request *r)
+{
+    /* A front counts its own puts and fetches. Only the shard can pace a subscription without
+     * holding its records in memory. */
+    if (r->from_front && r->kind != FRAME_SUBSCRIBE) {
+        return NULL;
+    }
+    /* Throttling a job's state, code or log would make it fail instead of slowing it. */
+    if (r->caller->job[0] != '\0' &&
+        (shard_is_direct(s) ? s->direct == DIRECT_ROWS || s->direct == DIRECT_CODE
+                            : r->kind == FRAME_PUT && holds_log_events(s))) {
+        return NULL;
+    }
+    return traffic_find_user(s->lane, r->caller);
+}
+
+bool shard_quota_refuses(struct traffic_user *user, struct request *r)
+{
+    char err[ERR_MAX];
+    const bool is_put = r->kind == FRAME_PUT;
+    const uint32_t delay_ms =
+        traffic_delay_ms(user, is_put ? QUOTA_BYTES_IN : QUOTA_BYTES_OUT, r->payload_len, err);
+    if (delay_ms == 0) {
+        return false;
+    }
+    if (!is_put) {
+        shard_batches_end(&r->u.fetch.batches);
+    }
+    request_error(r, SLUICE_E_THROTTLED, err, 0, delay_ms);
+    return true;
+}
