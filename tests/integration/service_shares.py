@@ -114,7 +114,7 @@ def exhaust(pool: str, requests: list[bytes], port: int = PORTS[0]) -> None:
 def memory() -> None:
     client = aws("kinesis", BOB)
     for _ in range(4):
-        client.put_record(StreamName="bob", PartitionKey="k", Data=os.urandom(1000000))
+        client.put_record(StreamName="bob", PartitionKey="k", Data=os.urandom(1048000))
     stream = client.describe_stream(StreamName="bob")["StreamDescription"]["StreamARN"]
     subscriptions = []
     for i in range(20):
@@ -147,6 +147,7 @@ def uploads() -> None:
 
     for heavy in ([BOB, BOB], [("NOBODY", "x"), ("OTHER", "x")]):
         equal("each user has one upload", [*map(status, [*heavy, ANN])], [b"100", b"503", b"100"])
+        equal("an administrator has the reserve", status(ADMIN), b"100")
         release("aws_uploads")
 
 

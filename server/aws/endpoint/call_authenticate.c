@@ -156,8 +156,10 @@ struct tenant_key call_find_claimed_user(const struct lane *l, const struct aws_
                   open_session(l, &s, &caller, secret) == 0);
     explicit_bzero(secret, sizeof secret);
     arena_deinit(&arena);
-    const struct tenant tenant =
+    const struct rights rights = lane_rights(l);
+    struct tenant tenant =
         known ? tenant_of_caller(&caller) : (struct tenant){.account = "", .user = ""};
+    tenant.administrator = known && caller_is_administrator(&rights, &caller);
     return tenant_key_make(&tenant);
 }
 

@@ -14,6 +14,11 @@ static void tune(struct settings *s, unsigned node)
     auth_on(s, node);
     endpoint(s, node);
     s->lanes = 1;
+}
+
+static void tune_with_rates(struct settings *s, unsigned node)
+{
+    tune(s, node);
     snprintf(s->limits, sizeof s->limits, "kinesis");
 }
 
@@ -80,7 +85,6 @@ static const char *await_response(struct call *c, const char *expected)
 
 static void open_teams(struct world *w)
 {
-    w->tune = tune;
     world_open(w, 1);
     struct client *c = sign_in_admin(w, &admin);
     ann = make_team_user(c, "ann");
@@ -123,6 +127,7 @@ static void exhaust_pool(struct world *w, const char *name, struct signed_call w
 
 STORY(puts_and_rates)
 {
+    w->tune = tune_with_rates;
     open_teams(w);
     const struct signed_call create =
         KINESIS("CreateStream", "{\"StreamName\":\"#\",\"ShardCount\":1}");
@@ -145,6 +150,7 @@ STORY(puts_and_rates)
 
 STORY(other_services)
 {
+    w->tune = tune;
     open_teams(w);
     exhaust_pool(w, "aws_lookups", KINESIS("ListShards", "{\"StreamName\":\"#\"}"),
                  "ResourceNotFoundException");
