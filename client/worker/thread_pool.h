@@ -17,7 +17,8 @@ struct thread_task {
     struct tenant_key tenant; /* set by the pool */
 };
 
-/* `name` is a static string. A user's tasks wait in order while the user's share of `threads_max` is busy. Users take turns. */
+/* `name` is a static string. A user's tasks wait in order while the user's share of `threads_max`
+ * is busy. Users take turns. */
 struct thread_pool *thread_pool_open(const char *name, unsigned threads_max);
 void thread_pool_submit(struct thread_pool *p, struct tenant_key tenant, struct thread_task *t);
 unsigned thread_pool_count_threads(struct thread_pool *p);
