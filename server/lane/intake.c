@@ -14,6 +14,7 @@ void intake_open(struct lane *l)
     gate_init(&in->kafka_batches, l, "kafka_batch_bytes", bytes);
     /* A conversion counts as the largest batch, so at most two of a user's are pending. */
     gate_init(&in->kafka_large, l, "kafka_large_batch_bytes", 2 * (uint64_t)BATCH_BYTES_MAX);
+    gate_init(&in->proposals, l, "raft_log_bytes", lane_log_limit(l));
     gate_init(&in->round, l, NULL, INTAKE_ROUND_WORK);
     fair_pool_init(&in->subscriptions, &l->pools, "subscriptions",
                    lane_part(l, l->node->settings.subscriptions_max) + 1);
@@ -25,7 +26,7 @@ void intake_close(struct lane *l)
     struct fair_pool *pools[] = {&in->native_requests.pool, &in->native_receiving.pool,
                                  &in->kafka_requests.pool,  &in->kafka_batches.pool,
                                  &in->kafka_large.pool,     &in->round.pool,
-                                 &in->subscriptions};
+                                 &in->subscriptions,        &in->proposals.pool};
     for (size_t i = 0; i < ARRAY_LEN(pools); i++) {
         fair_pool_deinit(pools[i]);
     }

@@ -19,7 +19,8 @@ struct intake {
      * flushes its journal and polls its sockets before it starts the next round. */
     struct gate round;
     struct env_msg next_round;
-    bool round_ends; /* next_round is posted, so the lane must not close */
+    bool round_ends;       /* next_round is posted, so the lane must not close */
+    struct gate proposals; /* users' uncommitted batches in the Raft logs of the lane's shards */
 };
 
 /* Creates l->intake. */

@@ -142,6 +142,7 @@ struct request {
     struct iovec *iov;
     struct env_write write;
     struct fair_share *held_share; /* whom `held` is counted for */
+    struct fair_share *log_share;  /* a proposed put of a user: their share of intake.proposals */
 };
 
 /* A frame of a client or peer: makes a request and sends it on its way, or answers an error. The payload is taken from the reader if it is wanted. */

@@ -11,6 +11,7 @@
 #include "raft/group.h"
 #include "server/lane/clocks.h"
 #include "server/control/controller.h"
+#include "server/lane/gate.h"
 #include "server/lane/lane.h"
 #include "server/shard/request.h"
 #include "server/quota.h"
@@ -118,6 +119,7 @@ struct shard {
     uint64_t read_records, read_bytes; /* fetched here since the replica was opened */
     uint64_t written_bytes, rate_from_bytes, rate_from_ms, write_bytes_per_s;
     bool over_disk_share; /* puts of users are refused (server/node/disk_shares.c) */
+    struct gate_waiter log_waiter; /* the first put of `queue` waits for its user's log memory */
 };
 
 struct shard_open_options {

@@ -12,6 +12,7 @@
 #include "proto/base.h"
 #include "proto/batch_extras.h"
 #include "proto/batch_layout.h"
+#include "server/lane/intake.h"
 #include "server/shard/heat.h"
 #include "server/shard/shard.h"
 #include "server/shard/shard_put_kafka.h"
@@ -48,6 +49,9 @@ static void put_done(struct group_propose *p, int status)
 {
     struct request *r = container_of(p, struct request, u.put.propose);
     struct shard *s = r->shard_at;
+    if (r->log_share != NULL) {
+        gate_release(&s->lane->intake->proposals, r->log_share, r->payload_len);
+    }
     if (status == 0) {
         env_point(s->lane->env, POINT_PUT_COMMITTED);
     }
@@ -323,6 +327,18 @@ bool shard_load(const struct shard *s, struct heat_rates *out)
     return s->heat_since_ms != 0;
 }
 
+static void on_log_memory(struct gate_waiter *w)
+{
+    shard_put_pump(container_of(w, struct shard, log_waiter));
+}
+
+/* Raft limits each group, but a user with many shards could still fill the lane's log memory. */
+static bool has_log_memory(struct shard *s, const struct caller *user)
+{
+    s->log_waiter.resume = on_log_memory;
+    return gate_admit(&s->lane->intake->proposals, &s->log_waiter, user, 1, 0);
+}
+
 /* Proposes the put, or answers it; false: no room in flight, nothing happened. */
 static bool step_put(struct shard *s, struct request *r)
 {
@@ -388,6 +404,10 @@ static bool step_put(struct shard *s, struct request *r)
         put->slowed = true;
         return false;
     }
+    bool of_user = r->caller->kind == CALLER_USER;
+    if (of_user && !has_log_memory(s, r->caller)) {
+        return false;
+    }
     const char *why = NULL;
     int rc = propose_batch(s, r, time_ms, &why);
     if (rc == SLUICE_E_BUSY) {
@@ -402,6 +422,9 @@ static bool step_put(struct shard *s, struct request *r)
         return true;
     }
     r->payload = NULL; /* the Raft log's now */
+    if (of_user) {
+        r->log_share = gate_take(&s->lane->intake->proposals, r->caller, r->payload_len);
+    }
     put->state = PUT_PROPOSED;
     if (user != NULL) {
         traffic_charge(user, QUOTA_BYTES_IN, r->payload_len);
@@ -434,6 +457,7 @@ static struct request *dequeue(struct shard *s)
     struct request *r = STAILQ_FIRST(&s->queue);
     STAILQ_REMOVE_HEAD(&s->queue, queue_next);
     s->queue_bytes -= r->payload_len;
+    gate_cancel(&s->lane->intake->proposals, &s->log_waiter);
     return r;
 }
 
@@ -449,6 +473,7 @@ void shard_put_pump(struct shard *s)
             return;
         }
         s->queue_bytes -= len;
+        gate_cancel(&s->lane->intake->proposals, &s->log_waiter);
     }
 }
 

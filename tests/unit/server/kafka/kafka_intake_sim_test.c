@@ -13,6 +13,16 @@ static struct shard *bobs_shard, *other_shard;
 
 /* ---- the cluster ---- */
 
+/* A story in a forked copy of the cluster that main() has started, which takes most of the time. */
+#define TEAMS_STORY(name) \
+    static void name##_body(void); \
+    STORY(name) \
+    { \
+        (void)w; \
+        name##_body(); \
+    } \
+    static void name##_body(void)
+
 static void small_node(struct settings *s, unsigned node)
 {
     secure_node(s, node);
@@ -152,9 +162,8 @@ static void leak_connections(const struct user *u)
     CHECK(code == SLUICE_E_BUSY && strstr(err, "pool 'connections'") != NULL);
 }
 
-STORY(leaked_connections_keep_out_only_their_user)
+TEAMS_STORY(leaked_connections_keep_out_only_their_user)
 {
-    open_teams(w);
     struct kafka_client *established = connect_as(home, &bob);
     leak_connections(&bob);
     check_exhausted(&lane->admission->clients);
@@ -167,7 +176,7 @@ STORY(leaked_connections_keep_out_only_their_user)
     const struct kafka_sasl_authenticate_request request = {{(uint8_t *)token, (size_t)len}};
     /* Clients would not retry after an error code. */
     CHECK(kafka_await(refused, KAFKA_SEND(refused, 2, &request), 1000) == NULL && refused->ended);
-    CHECK(kafka_node_metrics(w, home).authentication_failures_total == 0);
+    CHECK(kafka_node_metrics(world, home).authentication_failures_total == 0);
     check_others_work();
 
     lane->admission->clients.limit = 1; /* as if many users had filled the pool */
@@ -177,13 +186,13 @@ STORY(leaked_connections_keep_out_only_their_user)
     CHECK(produces_promptly(established, numbered(0, 1)));
 }
 
-STORY(an_address_evicts_only_its_own_handshakes)
+TEAMS_STORY(an_address_evicts_only_its_own_handshakes)
 {
-    open_teams(w);
     lane->n_accept_max = lane->n_connections + 20;
-    struct client *native = dial_native(w->env);
+    struct client *native = dial_native(world->env);
     struct kafka_client *kafka = connect_as(home, NULL);
-    struct env *elsewhere = sim_client_start(sim_host_add(w->sim, "elsewhere"), do_nothing, NULL);
+    struct env *elsewhere =
+        sim_client_start(sim_host_add(world->sim, "elsewhere"), do_nothing, NULL);
     struct client *oldest = dial_native(elsewhere);
     for (unsigned i = 0; i < 50; i++) {
         dial_native(elsewhere);
@@ -209,21 +218,18 @@ static void check_kafka_backlog(unsigned node, struct fair_pool *pool)
     check_backlog_drains(pool, (uint64_t)6 * CROWD);
 }
 
-STORY(a_backlog_of_kafka_requests_delays_only_its_user)
+TEAMS_STORY(a_backlog_of_kafka_requests_delays_only_its_user)
 {
-    open_teams(w);
     check_kafka_backlog(home, &lane->intake->kafka_requests.pool);
 }
 
-STORY(a_backlog_of_converted_batches_delays_only_its_user)
+TEAMS_STORY(a_backlog_of_converted_batches_delays_only_its_user)
 {
-    open_teams(w);
     check_kafka_backlog(home, &lane->intake->kafka_batches.pool);
 }
 
-STORY(a_backlog_at_a_remote_leader_delays_only_its_user)
+TEAMS_STORY(a_backlog_at_a_remote_leader_delays_only_its_user)
 {
-    open_teams(w);
     struct fair_pool *pool = &lane->intake->native_requests.pool;
     pool->limit = MEMORY;
     stall_bobs_shard(true);
@@ -235,23 +241,21 @@ STORY(a_backlog_at_a_remote_leader_delays_only_its_user)
     check_backlog_drains(pool, (uint64_t)3 * CROWD);
 }
 
-STORY(a_request_larger_than_the_pool_delays_only_its_user)
+TEAMS_STORY(a_request_larger_than_the_pool_delays_only_its_user)
 {
-    open_teams(w);
     struct fair_pool *pool = &lane->intake->kafka_requests.pool;
     pool->limit = MEMORY;
     stall_bobs_shard(true);
     struct kafka_client *c = connect_as(home, &bob);
     KAFKA_SEND(c, PRODUCE_VERSION, request_for(c, batch_of(0, RECORD), 30));
-    run_ms(w, 300);
+    run_ms(world, 300);
     CHECK(pool->used > pool->limit);
     check_others_work();
     check_backlog_drains(pool, 30);
 }
 
-STORY(a_backlog_of_native_puts_delays_only_its_user)
+TEAMS_STORY(a_backlog_of_native_puts_delays_only_its_user)
 {
-    open_teams(w);
     struct fair_pool *pool = &lane->intake->native_requests.pool;
     pool->limit = MEMORY;
     stall_bobs_shard(true);
@@ -266,16 +270,34 @@ STORY(a_backlog_of_native_puts_delays_only_its_user)
     check_backlog_drains(pool, (uint64_t)CROWD * BACKLOG);
 }
 
-STORY(a_backlog_leaves_memory_for_the_users_other_connections)
+TEAMS_STORY(uncommitted_batches_delay_only_their_user)
 {
-    open_teams(w);
+    struct gate *log = &lane->intake->proposals;
+    const struct tenant heavy = {.account = ACCOUNT, .user = "bob"};
+    log->pool.limit = MEMORY;
+    /* Bob's other shards leave room for one batch at a time, and then for none. */
+    struct fair_share *share = fair_pool_take(&log->pool, &heavy, MEMORY - MEMORY / 4);
+    struct client *c = connect_native(&bob);
+    for (unsigned k = 0; k < BACKLOG; k++) {
+        send_put(c, bobs_shard);
+    }
+    check_exhausted(&log->pool);
+    fair_pool_grow(&log->pool, share, RECORD);
+    CHECK(client_await(c, send_put(c, bobs_shard), PROMPT_MS) == NULL);
+    check_others_work();
+    gate_release(log, share, share->held);
+    check_backlog_drains(&log->pool, BACKLOG + 1);
+}
+
+TEAMS_STORY(a_backlog_leaves_memory_for_the_users_other_connections)
+{
     lane->intake->kafka_requests.pool.limit = MEMORY;
     stall_bobs_shard(true);
     struct kafka_client *c = connect_as(home, &bob);
     for (int i = 1; i <= 30; i++) {
         send_batch(c, batch_of(i, RECORD));
     }
-    run_ms(w, 300);
+    run_ms(world, 300);
     CHECK(produces_promptly(connect_as(home, &bob), batch_of(0, RECORD)));
     check_backlog_drains(&lane->intake->kafka_requests.pool, 30);
     CHECK(log_counts_to(c, 31));
@@ -295,11 +317,10 @@ static uint64_t send_raw_put(struct client *c, const void *message, size_t sent)
     return c->correlation;
 }
 
-STORY(slow_senders_delay_only_their_user)
+TEAMS_STORY(slow_senders_delay_only_their_user)
 {
     static const char produce_of_128_kib[] = {0, 2, 0, 0, 0, 0};
     const Sluice__Put put = SLUICE__PUT__INIT;
-    open_teams(w);
     lane->admission->clients.limit = 200;
     lane->intake->native_receiving.pool.limit = lane->intake->kafka_requests.pool.limit = MEMORY;
     struct client *native = connect_native(&ann);
@@ -317,14 +338,13 @@ STORY(slow_senders_delay_only_their_user)
     for (unsigned i = 0; i < 5 * CROWD; i++) {
         send_raw_put(connect_native(&bob), &put, 1);
         kafka_send_bytes(connect_as(home, &bob), produce_of_128_kib, sizeof produce_of_128_kib);
-        run_ms(w, 80);
+        run_ms(world, 80);
     }
     CHECK(!native->ended && !kafka->ended);
 }
 
-STORY(waiting_fetches_delay_only_their_user)
+TEAMS_STORY(waiting_fetches_delay_only_their_user)
 {
-    open_teams(w);
     lane->intake->kafka_requests.pool.limit = MEMORY;
     for (unsigned i = 0; i < 3 * CROWD; i++) {
         struct kafka_client *c = connect_as(home, &bob);
@@ -366,9 +386,8 @@ static Sluice__DelegationPrefix create_job(const struct user *owner, const char 
     return prefix;
 }
 
-STORY(a_backlog_does_not_pause_the_connection_that_jobs_share)
+TEAMS_STORY(a_backlog_does_not_pause_the_connection_that_jobs_share)
 {
-    open_teams(w);
     Sluice__ConnectionChange m = SLUICE__CONNECTION_CHANGE__INIT;
     Sluice__Connection store = SLUICE__CONNECTION__INIT;
     store.name = store.user = store.secret = TEXT("s3");
@@ -381,7 +400,7 @@ STORY(a_backlog_does_not_pause_the_connection_that_jobs_share)
     const Sluice__DelegationPrefix anns = create_job(&ann, "delivery/a");
     struct fair_pool *pool = &lane->intake->native_requests.pool;
     fair_pool_take(pool, &(struct tenant){.account = ACCOUNT, .user = "bob"}, pool->limit);
-    struct client *c = dial_native(w->env);
+    struct client *c = dial_native(world->env);
     CHECK(send_hello(c, &root, true, NULL) == 0);
     CHECK(decode(client_await(c, send_raw_put(c, &bobs, RECORD), PROMPT_MS)).code == SLUICE_E_BUSY);
     int code = decode(client_await(c, send_raw_put(c, &anns, RECORD), PROMPT_MS)).code;
@@ -390,9 +409,8 @@ STORY(a_backlog_does_not_pause_the_connection_that_jobs_share)
 
 /* ---- time ---- */
 
-STORY(users_take_turns_on_the_helper_thread)
+TEAMS_STORY(users_take_turns_on_the_helper_thread)
 {
-    open_teams(w);
     struct test_batch large = batch_of(0, 600000);
     add_record(&large, 0, fields_of(NULL, xcalloc(1, 600000), 600000));
     large.zstd = true;
@@ -402,9 +420,9 @@ STORY(users_take_turns_on_the_helper_thread)
     for (unsigned i = 0; i < 2 * CROWD; i++) {
         send_batch(connect_as(home, &bob), large);
     }
-    run_ms(w, 50);
+    run_ms(world, 50);
     int32_t id = send_batch(other, large);
-    run_ms(w, 50);
+    run_ms(world, 50);
     CHECK(gate->waiters.n == 2 * CROWD + 1);
     gate->closed = false;
     gate_wake(gate);
@@ -425,11 +443,9 @@ static void watch_turn(void *arg, struct sim_host *host, bool begins)
     requests_before_turn = n;
 }
 
-STORY(a_user_starts_a_limited_number_of_requests_per_turn)
+TEAMS_STORY(a_user_starts_a_limited_number_of_requests_per_turn)
 {
     enum { REQUESTS = 120 };
-    w->turn = watch_turn;
-    open_teams(w);
     struct gate *memory = &lane->intake->kafka_requests;
     struct kafka_client *crowd[2 * CROWD];
     for (size_t i = 0; i < ARRAY_LEN(crowd); i++) {
@@ -440,7 +456,7 @@ STORY(a_user_starts_a_limited_number_of_requests_per_turn)
     for (size_t i = 0; i < ARRAY_LEN(crowd) * REQUESTS; i++) {
         send_batch(crowd[i / REQUESTS], numbered(0, 1));
     }
-    run_ms(w, 100);
+    run_ms(world, 100);
     memory->closed = false;
     gate_wake(memory);
     check_others_work();
@@ -467,9 +483,8 @@ static int subscribe(struct client *c)
     return request_code(c, FRAME_SUBSCRIBE, &m);
 }
 
-STORY(subscriptions_are_refused_only_to_their_heaviest_user)
+TEAMS_STORY(subscriptions_are_refused_only_to_their_heaviest_user)
 {
-    open_teams(w);
     struct client *c = connect_native(&bob);
     int code;
     while ((code = subscribe(c)) == 0) {
@@ -478,13 +493,12 @@ STORY(subscriptions_are_refused_only_to_their_heaviest_user)
     check_exhausted(&lane->intake->subscriptions);
     CHECK(subscribe(connect_native(&ann)) == 0 && subscribe(connect_native(&root)) == 0);
     env_conn_close(&c->conn);
-    run_ms(w, 100);
+    run_ms(world, 100);
     CHECK(lane->intake->subscriptions.used == 2);
 }
 
-STORY(users_without_a_channel_are_served_and_idle_channels_are_reused)
+TEAMS_STORY(users_without_a_channel_are_served_and_idle_channels_are_reused)
 {
-    open_teams(w);
     for (unsigned round = 0; round < 3; round++) {
         uint64_t before = lane->metrics.connections_total;
         for (unsigned i = 0; i < 5; i++) {
@@ -496,7 +510,7 @@ STORY(users_without_a_channel_are_served_and_idle_channels_are_reused)
             kafka_hang_up(c);
         }
         CHECK(round == 0 || lane->metrics.connections_total == before);
-        run_ms(w, 31000);
+        run_ms(world, 31000);
     }
     stall_bobs_shard(true);
     lane->intake->native_requests.pool.limit = MEMORY;
@@ -533,6 +547,7 @@ int main(void)
         cmocka_unit_test(a_backlog_at_a_remote_leader_delays_only_its_user),
         cmocka_unit_test(a_request_larger_than_the_pool_delays_only_its_user),
         cmocka_unit_test(a_backlog_of_native_puts_delays_only_its_user),
+        cmocka_unit_test(uncommitted_batches_delay_only_their_user),
         cmocka_unit_test(a_backlog_leaves_memory_for_the_users_other_connections),
         cmocka_unit_test(slow_senders_delay_only_their_user),
         cmocka_unit_test(waiting_fetches_delay_only_their_user),
@@ -543,5 +558,9 @@ int main(void)
         cmocka_unit_test(users_without_a_channel_are_served_and_idle_channels_are_reused),
         cmocka_unit_test(a_user_evicts_only_their_own_producers),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    static struct world w = {.seed = 1, .turn = watch_turn};
+    open_teams(&w);
+    int failed = cmocka_run_group_tests(tests, NULL, NULL);
+    fflush(NULL);
+    _exit(failed); /* the fixture frees nothing */
 }
