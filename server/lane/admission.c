@@ -34,6 +34,14 @@ void admission_close(struct lane *l)
     free(l->admission);
 }
 
+/* A quarter of the descriptors, so that a user's share runs out before other ports lack them. */
+uint64_t admission_http_max(const struct lane *l)
+{
+    const struct settings *s = &l->node->settings;
+    return settings_auth(s) && s->files_max != 0 ? s->files_max / 4 / l->node->n_serving
+                                                 : UINT32_MAX;
+}
+
 void handshake_begin(struct lane *l, struct handshake *h, const struct env_conn *conn,
                      void (*evict)(struct handshake *h))
 {

@@ -33,6 +33,8 @@ struct admission {
 /* Creates l->admission, and sets l->n_accept_max. */
 void admission_open(struct lane *l);
 void admission_close(struct lane *l);
+/* Returns the most connections that the lane's AWS ports may have together. */
+uint64_t admission_http_max(const struct lane *l);
 
 /* Registers a new connection that l->n_connections already counts. If the lane has too many, evicts
  * the oldest handshake of the address with the most. That is `h` only if there is no other. */

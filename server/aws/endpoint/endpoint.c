@@ -8,6 +8,7 @@
 #include "proto/base.h"
 #include "server/aws/endpoint/call_pools.h"
 #include "server/aws/endpoint/large_request.h"
+#include "server/lane/admission.h"
 #include "server/lane/node_memory.h"
 
 enum {
@@ -139,7 +140,8 @@ static void on_writable(struct http_request *r)
 static uint64_t at_least(uint64_t v, uint64_t least) { return v > least ? v : least; }
 
 /* *port: 0 takes a free one; set to the bound one. */
-static int port_open(struct kinesis *k, const char *name, const char *host, uint16_t *port)
+static int port_open(struct kinesis *k, const char *name, const char *host, uint16_t *port,
+                     uint64_t descriptors)
 {
     const struct node_shared *n = k->lane->node;
     const struct settings *s = &n->settings;
@@ -153,6 +155,7 @@ static int port_open(struct kinesis *k, const char *name, const char *host, uint
         .callbacks = {.request = on_request, .gone = on_gone, .large = on_large,
                       .large_end = kinesis_large_end, .writable = on_writable},
     };
+    http.limits.connections_max = min_u64(http.limits.connections_max, descriptors);
     p->k = k;
     p->origins = (struct origin_guard){.enabled = !settings_auth(s),
                                        .policy = {.allowed = s->allowed_origins},
@@ -174,9 +177,10 @@ static int ports_open(struct kinesis *k, const char *host, uint16_t *port)
     char err[256];
     int n = private_endpoints_parse(k->lane->node->settings.private_endpoints, others, err);
     sluice_assert(n >= 0); /* checked at the start */
-    int rc = host != NULL ? port_open(k, "", host, port) : 0;
+    uint64_t descriptors = admission_http_max(k->lane) / (uint64_t)(n + 1) + 1;
+    int rc = host != NULL ? port_open(k, "", host, port, descriptors) : 0;
     for (int i = 0; i < n && rc == 0; i++) {
-        rc = port_open(k, others[i].name, others[i].host, &others[i].port);
+        rc = port_open(k, others[i].name, others[i].host, &others[i].port, descriptors);
     }
     return rc;
 }

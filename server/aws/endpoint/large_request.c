@@ -113,5 +113,5 @@ void kinesis_large_read(struct call *c, const struct incoming_request *in)
     r->in = *in;
     r->n = n;
     call_hold(c);
-    env_job_submit(c->k->env, ENV_QUEUE_ASK, &r->job, decode_in_helper, on_body_decoded);
+    env_job_submit(c->k->env, ENV_QUEUE_CONVERT, &r->job, decode_in_helper, on_body_decoded);
 }

@@ -183,7 +183,7 @@ void lambda_upload_hash(struct lambda_upload *u, void (*next)(struct lambda_uplo
     u->hashed = next;
     if (c->body != NULL) {
         call_hold(c);
-        env_job_submit(c->k->env, ENV_QUEUE_ASK, &u->hashing, hash_archive, hash_done);
+        env_job_submit(c->k->env, ENV_QUEUE_CONVERT, &u->hashing, hash_archive, hash_done);
     } else {
         hash_archive(&u->hashing);
         next(u);
