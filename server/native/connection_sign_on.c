@@ -29,7 +29,7 @@ void request_sign_on(struct request *r, const struct frame *f)
     Sluice__SignOn *m = sluice__sign_on__unpack(unpack_memory(), f->message_len, f->message);
     if (m == NULL) {
         request_error(r, SLUICE_E_PROTOCOL, "malformed SignOn", 0, 0);
-    } else if (m->kind == SLUICE__SIGN_ON__KIND__REDEEM && !iam_url_is_loopback(m->redirect_uri)) {
+    } else if (m->code[0] != '\0' && !iam_url_is_loopback(m->redirect_uri)) {
         request_error(r, SLUICE_E_INVALID, "the redirect URI must have a loopback address", 0, 0);
     } else {
         const struct sign_on_options options = {

@@ -1,15 +1,27 @@
-/* authorization_code.c: the node's part of a person's sign-in (RFC 6749, section 4.1, with PKCE). */
+/* authorization_code.c: the node's part of a person's sign-in: an authorization code with PKCE, the
+ * device flow (RFC 8628), and refresh tokens. Only nodes have the client's secret. */
 #include <stdlib.h>
 
+#include "proto/form.h"
 #include "proto/message.h"
-#include "proto/sigv4.h"
 #include "proto/util/str.h"
 #include "proto/util/strbuf.h"
 #include "server/keys/keyring.h"
 #include "server/keys/seal.h"
 #include "server/oidc/oidc_impl.h"
 
-enum { VERIFIER_MIN = 43 };
+enum { VERIFIER_MIN = 43, DEVICE_INTERVAL_S = 5, DEVICE_SECONDS_MAX = 3600 };
+
+static bool is_listed(const json_t *list, const char *name)
+{
+    for (size_t i = 0; i < json_array_size(list); i++) {
+        const char *entry = json_string_value(json_array_get(list, i));
+        if (entry != NULL && strcmp(entry, name) == 0) {
+            return true;
+        }
+    }
+    return false;
+}
 
 static Sluice__SignOnProvider *describe_provider(const struct oidc_provider *p)
 {
@@ -20,6 +32,9 @@ static Sluice__SignOnProvider *describe_provider(const struct oidc_provider *p)
     m.issuer = p->info->url;
     m.client_id = p->info->sign_in_client;
     m.scopes = p->info->scopes[0] != '\0' ? p->info->scopes : scopes;
+    m.offline_access =
+        p->info->scopes[0] == '\0' &&
+        is_listed(json_object_get(p->discovery, "scopes_supported"), "offline_access");
     m.authorization_endpoint =
         (char *)(uintptr_t)web_get_string(p->discovery, "authorization_endpoint");
     return message_clone(&m.base);
@@ -49,6 +64,32 @@ int sign_on_list_providers(struct sign_on *r)
     return SLUICE_E_OK;
 }
 
+static uint32_t get_seconds(const json_t *body, const char *name, uint32_t otherwise)
+{
+    json_int_t seconds = json_integer_value(json_object_get(body, name));
+    return seconds > 0 ? (uint32_t)min_u64((uint64_t)seconds, DEVICE_SECONDS_MAX) : otherwise;
+}
+
+/* Returns the reply for a device flow that has started or is pending, and otherwise NULL. */
+static Sluice__SignOnReply *make_device_reply(const Sluice__SignOn *request, const json_t *body)
+{
+    Sluice__SignOnReply m = SLUICE__SIGN_ON_REPLY__INIT;
+    if (request->kind != SLUICE__SIGN_ON__KIND__DEVICE) {
+        const char *error = web_get_string(body, "error");
+        m.interval_s = strcmp(error, "slow_down") == 0 ? DEVICE_INTERVAL_S : 0;
+        bool pending = m.interval_s > 0 || strcmp(error, "authorization_pending") == 0;
+        return pending && request->device_code[0] != '\0' ? message_clone(&m.base) : NULL;
+    }
+    const char *uri = web_get_string(body, "verification_uri");
+    uri = uri[0] != '\0' ? uri : web_get_string(body, "verification_url"); /* Google's name */
+    m.verification_uri = (char *)(uintptr_t)uri;
+    m.device_code = (char *)(uintptr_t)web_get_string(body, "device_code");
+    m.user_code = (char *)(uintptr_t)web_get_string(body, "user_code");
+    m.expires_in_s = get_seconds(body, "expires_in", DEVICE_SECONDS_MAX);
+    m.interval_s = get_seconds(body, "interval", DEVICE_INTERVAL_S);
+    return m.device_code[0] != '\0' ? message_clone(&m.base) : NULL;
+}
+
 static void on_token_response(void *arg, const struct remote_response *response)
 {
     struct sign_on *r = arg;
@@ -56,12 +97,16 @@ static void on_token_response(void *arg, const struct remote_response *response)
     json_t *body = json_loadb((const char *)response->body, response->body_len, 0, NULL);
     const char *token = web_get_string(body, "id_token");
     int status = response->status;
-    if (status == 200 && token[0] != '\0') {
+    r->reply = make_device_reply(r->m, body);
+    if (r->reply != NULL) {
+        sign_on_finish(r, SLUICE_E_OK);
+    } else if (status == 200 && token[0] != '\0') {
+        r->refresh_token = xstrdup(web_get_string(body, "refresh_token"));
         r->redeemed = xstrdup(token);
         r->number = ++r->service->requests; /* its key may be newer than the request */
         sign_on_resume(r);
     } else if (status == 200 || status == 400 || status == 401 || status == 403) {
-        err_set(r->err, "the provider issued no ID token for the code: %.40s (%.140s)",
+        err_set(r->err, "the provider issued no ID token: %.40s (%.140s)",
                 web_get_string(body, "error"), web_get_string(body, "error_description"));
         sign_on_finish(r, SLUICE_E_UNAUTHENTICATED);
     } else {
@@ -72,39 +117,54 @@ static void on_token_response(void *arg, const struct remote_response *response)
     json_decref(body);
 }
 
-static void append_encoded(struct strbuf *b, const char *prefix, const char *value)
-{
-    size_t n = strlen(value);
-    strbuf_puts(b, prefix);
-    strbuf_commit(b, sigv4_encode(strbuf_reserve(b, 3 * n), value, n, false));
-}
-
 static bool accepts_basic(const struct oidc_provider *p)
 {
     const json_t *methods = json_object_get(p->discovery, "token_endpoint_auth_methods_supported");
-    for (size_t i = 0; i < json_array_size(methods); i++) {
-        const char *method = json_string_value(json_array_get(methods, i));
-        if (method != NULL && strcmp(method, "client_secret_basic") == 0) {
-            return true;
-        }
+    return methods == NULL || is_listed(methods, "client_secret_basic");
+}
+
+static const char *get_endpoint(const struct oidc_provider *p, const Sluice__SignOn *m)
+{
+    bool device = m->kind == SLUICE__SIGN_ON__KIND__DEVICE;
+    return web_get_string(p->discovery,
+                          device ? "device_authorization_endpoint" : "token_endpoint");
+}
+
+static void add_grant(struct strbuf *form, const struct oidc_provider *p, const Sluice__SignOn *m)
+{
+    if (m->kind == SLUICE__SIGN_ON__KIND__DEVICE) {
+        Sluice__SignOnProvider *described = describe_provider(p);
+        form_add(form, "scope", described->scopes);
+        form_append_encoded(form, described->offline_access ? " offline_access" : "");
+        sluice__sign_on_provider__free_unpacked(described, NULL);
+    } else if (m->device_code[0] != '\0') {
+        form_add(form, "grant_type", "urn:ietf:params:oauth:grant-type:device_code");
+        form_add(form, "device_code", m->device_code);
+    } else if (m->refresh_token[0] != '\0') {
+        form_add(form, "grant_type", "refresh_token");
+        form_add(form, "refresh_token", m->refresh_token);
+    } else {
+        form_add(form, "grant_type", "authorization_code");
+        form_add(form, "code", m->code);
+        form_add(form, "code_verifier", m->code_verifier);
+        form_add(form, "redirect_uri", m->redirect_uri);
     }
-    return methods == NULL;
 }
 
 static void post_code(struct sign_on *r, const struct oidc_provider *p, const char *secret)
 {
     struct strbuf form = {0}, user = {0}, password = {0};
-    append_encoded(&form, "grant_type=authorization_code&code=", r->m->code);
-    append_encoded(&form, "&code_verifier=", r->m->code_verifier);
-    append_encoded(&form, "&redirect_uri=", r->m->redirect_uri);
+    add_grant(&form, p, r->m);
     if (secret[0] != '\0' && accepts_basic(p)) {
-        append_encoded(&user, "", p->info->sign_in_client);
-        append_encoded(&password, "", secret);
+        form_append_encoded(&user, p->info->sign_in_client);
+        form_append_encoded(&password, secret);
     } else {
-        append_encoded(&form, "&client_id=", p->info->sign_in_client);
-        append_encoded(&form, secret[0] != '\0' ? "&client_secret=" : "", secret);
+        form_add(&form, "client_id", p->info->sign_in_client);
+        if (secret[0] != '\0') {
+            form_add(&form, "client_secret", secret);
+        }
     }
-    const struct provider_request request = {.url = web_get_string(p->discovery, "token_endpoint"),
+    const struct provider_request request = {.url = get_endpoint(p, r->m),
                                              .ca = p->info->ca,
                                              .form = form.data,
                                              .user = user.data,
@@ -130,7 +190,10 @@ static bool open_secret(const struct oidc_provider *p, char secret[PROVIDER_SECR
 int sign_on_redeem_code(struct sign_on *r)
 {
     const Sluice__SignOn *m = r->m;
-    if (m->code[0] == '\0' || m->nonce[0] == '\0' || strlen(m->code_verifier) < VERIFIER_MIN) {
+    bool needs_code = m->kind == SLUICE__SIGN_ON__KIND__REDEEM && m->device_code[0] == '\0' &&
+                      m->refresh_token[0] == '\0';
+    if (needs_code &&
+        (m->code[0] == '\0' || m->nonce[0] == '\0' || strlen(m->code_verifier) < VERIFIER_MIN)) {
         return err_code(SLUICE_E_INVALID, r->err,
                         "a code, a nonce and a PKCE verifier are required");
     }
@@ -141,6 +204,9 @@ int sign_on_redeem_code(struct sign_on *r)
     if (p == NULL || p->info->sign_in_client[0] == '\0' ||
         json_object_get(p->discovery, "token_endpoint") == NULL) {
         return err_code(SLUICE_E_INVALID, r->err, "the provider does not exist or has no sign-in");
+    }
+    if (*get_endpoint(p, m) == '\0') {
+        return err_code(SLUICE_E_INVALID, r->err, "the provider does not offer the device flow");
     }
     char secret[PROVIDER_SECRET_MAX + 1] = "";
     int code = open_secret(p, secret)

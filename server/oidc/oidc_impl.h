@@ -39,7 +39,8 @@ struct sign_on {
     struct fair_share *share;
     uint64_t number;
     struct provider_http *http;
-    char *redeemed; /* the token that the provider returned for the code */
+    char *redeemed;      /* the token that the provider returned for the code */
+    char *refresh_token; /* set with `redeemed` */
 
     struct sign_on_result result;
     Sluice__SignOnReply *reply;

@@ -113,6 +113,9 @@ static const char *check_discovery(const struct oidc_provider *p, json_t *docume
         json_object_del(document, "authorization_endpoint");
         json_object_del(document, "token_endpoint");
     }
+    if (!is_safe_endpoint(p, web_get_string(document, "device_authorization_endpoint"))) {
+        json_object_del(document, "device_authorization_endpoint");
+    }
     return is_safe_endpoint(p, web_get_string(document, "jwks_uri"))
                ? NULL
                : "its jwks_uri is not an HTTPS URL";

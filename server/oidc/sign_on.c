@@ -26,6 +26,8 @@ static void deliver_result(struct env_msg *m)
         str_wipe(r->reply->credentials->secret);
     }
     str_wipe(r->m->token);
+    str_wipe(r->m->refresh_token);
+    str_free_secret(r->refresh_token);
     str_free_secret(r->redeemed);
     sluice__sign_on_reply__free_unpacked(r->reply, NULL);
     sluice__sign_on__free_unpacked(r->m, NULL);
@@ -150,6 +152,7 @@ static int serve_request(struct sign_on *r)
     switch (r->m->kind) {
     case SLUICE__SIGN_ON__KIND__PROVIDERS:
         return sign_on_list_providers(r);
+    case SLUICE__SIGN_ON__KIND__DEVICE:
     case SLUICE__SIGN_ON__KIND__REDEEM:
         return r->redeemed != NULL ? sign_on_exchange_token(r, r->redeemed)
                                    : sign_on_redeem_code(r);

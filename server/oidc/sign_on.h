@@ -13,9 +13,9 @@ struct sign_on_result {
      *   DENIED           the token is valid, but the role is missing or does not trust it
      *   NOT_READY, BUSY  a retry may succeed */
     int code;
-    const char *message; /* for the caller; may quote their input */
-    bool expired;        /* UNAUTHENTICATED: the token has expired */
-    bool unreachable;    /* NOT_READY: the provider has failed */
+    const char *message;              /* for the caller; may quote their input */
+    bool expired;                     /* UNAUTHENTICATED: the token has expired */
+    bool unreachable;                 /* NOT_READY: the provider has failed */
     const Sluice__SignOnReply *reply; /* NULL unless `code` is 0 */
     const struct caller *session;     /* after ASSUME: the role's session, with its expiry */
 };

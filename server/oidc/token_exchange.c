@@ -208,6 +208,7 @@ static int exchange_token(struct token_exchange *x)
                         "the provider returned a token of another issuer or client");
     }
     x->reply.token = r->redeemed != NULL ? r->redeemed : x->reply.token;
+    x->reply.refresh_token = r->redeemed != NULL ? r->refresh_token : x->reply.refresh_token;
     x->reply.issuer = (char *)(uintptr_t)x->token.issuer;
     x->reply.subject = (char *)(uintptr_t)x->token.subject;
     x->reply.email = (char *)(uintptr_t)web_get_string(x->token.claims, "email");

@@ -12,6 +12,7 @@ const { default: Provider } = await import(require.resolve('oidc-provider'));
 const { SignJWT, importJWK } = await import(require.resolve('jose'));
 const options = JSON.parse(process.argv[3]);
 
+const DEVICE_GRANT = 'urn:ietf:params:oauth:grant-type:device_code';
 const GROUPS = { alice: ['analysts'], bob: ['analysts', 'admins'] };
 const FORM = `<!doctype html><title>Provider</title><link rel="icon" href="data:,">
 <form method="post"><input name="login"><button>Sign in</button></form>`;
@@ -27,7 +28,8 @@ function makeKeys() {
 function makeProvider() {
   const browser = {
     application_type: 'native', // accepts any port of a loopback address
-    redirect_uris: options.redirect_uris,
+    redirect_uris: options.redirect_uris.map((uri) => uri.replace('NAME', new URL(issuer).host)),
+    grant_types: ['authorization_code', 'refresh_token', DEVICE_GRANT],
   };
   return new Provider(issuer, {
     jwks: { keys },
@@ -59,6 +61,7 @@ function makeProvider() {
     ttl: { ClientCredentials: options.service_token_s },
     features: {
       devInteractions: { enabled: false },
+      deviceFlow: { enabled: true },
       clientCredentials: { enabled: true },
       resourceIndicators: {
         defaultResource: (_, client) => (client.clientId === 'service' ? 'urn:sluice' : undefined),

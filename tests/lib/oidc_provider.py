@@ -3,9 +3,11 @@
 Its clients are `sluice` (public), `confidential` (CLIENT_SECRET) and `service` (the secret is
 `service-secret`; client credentials, for the audience `sluice`). Its sign-in page has one field,
 `login`, which accepts any name. alice is in the group `analysts`, and bob also in `admins`.
+NAME in a redirect URI stands for the provider's name.
 """
 
 import json
+import re
 import ssl
 import subprocess
 import time
@@ -67,3 +69,11 @@ class Provider:
         """Acts as the user's browser. Returns the response of the redirect URI."""
         browser = self.browser()
         return browser.open(browser.open(authorization_url).url, f"login={user}".encode())
+
+    def confirm_device(self, verification_url: str, code: str, user: str) -> None:
+        """Acts as the user's browser in the device flow."""
+        browser = self.browser()
+        page = browser.open(verification_url).read().decode()
+        xsrf = re.search(r'name="xsrf" value="([^"]+)"', page)[1]
+        form = f"xsrf={xsrf}&user_code={code}&confirm=yes".encode()
+        browser.open(browser.open(verification_url, form).url, f"login={user}".encode())
