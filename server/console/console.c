@@ -284,9 +284,13 @@ const char *console_account(const struct console_call *k)
 
 static void serve_file(struct http_request *r)
 {
+    static const char callback[] = "/callback/"; /* the redirect URIs of providers */
+    bool redirected =
+        r->path.n > strlen(callback) && memcmp(r->path.p, callback, strlen(callback)) == 0;
+    const struct http_view path = redirected ? http_view_of("/") : r->path;
     const struct console_file *f = NULL;
     for (size_t i = 0; i < n_console_files; i++) {
-        f = http_view_is(r->path, console_files[i].path) ? &console_files[i] : f;
+        f = http_view_is(path, console_files[i].path) ? &console_files[i] : f;
     }
     if (f == NULL) {
         http_answer_text(r, 404, "text/plain; charset=utf-8",
@@ -402,6 +406,8 @@ static void handle_api_request(struct console *c, struct http_request *r, const 
         char err[ERR_MAX];
         err_set(err, "line %d, column %d: %s", wrong.line, wrong.column, wrong.text);
         console_fail(k, SLUICE_E_INVALID, err, "the body must be JSON");
+    } else if (strcmp(name, "sign_on") == 0) {
+        console_sign_on(k);
     } else if (session) {
         session_request(k, method);
     } else if (session_authenticate(k) && admit_call(k)) {

@@ -3,6 +3,7 @@
  *   console.c         request routing; responses and their headers
  *   shards.c          the caller's access to shards
  *   session.c         authentication and sessions
+ *   sign_on.c         sign-in through an OpenID Connect provider
  *   api.c             requests of the native protocol
  *   records.c         reading records and putting one
  *   readers.c         who reads a stream, before it is deleted
@@ -104,11 +105,16 @@ void console_add_kafka_position(const struct console_call *k, const char *stream
 bool session_authenticate(struct console_call *k);
 /* Handles GET, POST and DELETE of /api/session. */
 void session_request(struct console_call *k, const char *method);
+/* Starts a session, and responds with its cookie. It ends when a role's session expires. */
+void session_start(struct console_call *k, const struct caller *caller);
 void sessions_close(struct console *c);
 
 /* Authorizes an action that has no native request. Fails the call and returns false if it is
  * denied. */
 bool console_authorize(struct console_call *k, const char *action);
+
+/* ---- sign_on.c ---- */
+void console_sign_on(struct console_call *k);
 
 /* ---- api.c, records.c, jobs.c, audit.c, readers.c ---- */
 void api_request(struct console_call *k, const char *name);

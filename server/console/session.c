@@ -1,5 +1,5 @@
-/* Authenticates console requests: by a session cookie, which a user obtains with an access key and
- * which is valid only on this node; by HTTP Basic; or by a client certificate. */
+/* Authenticates console requests: by a session cookie, which a user obtains with an access key or
+ * a provider and which is valid only on this node; by HTTP Basic; or by a client certificate. */
 #include <openssl/crypto.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -88,13 +88,14 @@ static struct console_session *find_session(struct console *c, const struct http
 {
     char token[2 * TOKEN_BYTES + 1], name[40];
     struct console_session *s, *next, *found = NULL;
-    uint64_t now = env_now_ms(c->lane->env);
+    uint64_t now = env_now_ms(c->lane->env), wall_ms = env_wall_ms(c->lane->env);
     const struct http_view *h = http_header(r, "cookie");
     cookie_name(c, name);
     bool sent = h != NULL && credentials_cookie(*h, name, token, 2 * TOKEN_BYTES);
     LIST_FOREACH_SAFE(s, &c->sessions, others, next)
     {
-        if (now - s->used_ms > IDLE_MS || !access_still(c->lane->access, &s->caller)) {
+        bool expired = caller_is_role(&s->caller) && wall_ms >= s->caller.session.expires_ms;
+        if (expired || now - s->used_ms > IDLE_MS || !access_still(c->lane->access, &s->caller)) {
             end_session(c, s);
         } else if (sent && CRYPTO_memcmp(s->token, token, 2 * TOKEN_BYTES) == 0) {
             found = s;
@@ -267,11 +268,13 @@ static json_t *describe_session(struct console *c, const struct caller *caller)
 {
     const struct settings *s = &c->lane->settings;
     return json_pack(
-        "{s:s,s:s,s:b,s:b,s:b,s:s,s:i,s:s,s:b,s:o}", "user", caller->user, "account",
-        caller->account[0] != '\0' ? caller->account : s->account, "auth", settings_auth(s),
-        "certificate", caller->kind == CALLER_USER && caller->access_key[0] == '\0', "read_only",
-        c->read_only, "region", s->region, "node", (int)c->lane->node->identity.node_id, "version",
-        SLUICE_VERSION, "sql", work_has_statements(c->lane), "may", allowed_actions(c, caller));
+        "{s:s,s:s,s:s,s:b,s:b,s:b,s:s,s:i,s:s,s:b,s:o}", "user", caller->user, "session",
+        caller->session.name, "account", caller->account[0] != '\0' ? caller->account : s->account,
+        "auth", settings_auth(s), "certificate",
+        caller->kind == CALLER_USER && !caller_is_role(caller) && caller->access_key[0] == '\0',
+        "read_only", c->read_only, "region", s->region, "node",
+        (int)c->lane->node->identity.node_id, "version", SLUICE_VERSION, "sql",
+        work_has_statements(c->lane), "may", allowed_actions(c, caller));
 }
 
 static void sign_in(struct console_call *k)
@@ -302,20 +305,26 @@ static void sign_in(struct console_call *k)
                      NULL);
         return;
     }
+    lane_audit_sign_in(c->lane, &caller, "console, access key");
+    session_start(k, &caller);
+}
+
+void session_start(struct console_call *k, const struct caller *caller)
+{
+    struct console *c = k->console;
     struct console_session *s = xcalloc(1, sizeof *s);
     uint8_t random[TOKEN_BYTES];
     char cookie[200], name[40];
     env_random(c->lane->env, random, sizeof random);
     *hex_write(s->token, random, sizeof random) = '\0';
-    s->caller = caller;
-    s->share = take_session_slot(c, &caller);
+    s->caller = *caller;
+    s->share = take_session_slot(c, caller);
     s->used_ms = env_now_ms(c->lane->env);
     LIST_INSERT_HEAD(&c->sessions, s, others);
     cookie_name(c, name);
     snprintf(cookie, sizeof cookie, "%s=%s; Path=/; HttpOnly; SameSite=Strict%s", name, s->token,
              k->http->tls ? "; Secure" : "");
-    lane_audit_sign_in(c->lane, &caller, "console, access key");
-    console_reply_cookie(k, describe_session(c, &caller), cookie);
+    console_reply_cookie(k, describe_session(c, caller), cookie);
 }
 
 void session_request(struct console_call *k, const char *method)

@@ -184,7 +184,8 @@ class Checker:
             entry.mixed(world.scratch, world.victim)
         self.run_control(entry, needs)
         columns = {"nobody": "nobody", "neighbor": "neighbor", "revoked": "holder"}
-        columns |= {name: name for name in web_identity.get_callers(entry.front)}
+        front = "metrics" if entry.operation == "/metrics" else entry.front
+        columns |= {name: name for name in web_identity.get_callers(front)}
         if entry.front == "native":
             columns["forger"] = "forger"
             if not any("RunJobs" in need.actions[0] for need in needs):

@@ -31,6 +31,9 @@ def exchange(node, method, path, headers, body=None):
 
 
 def sign_in(user, node):
+    if user.web_token:
+        request = {"kind": "ASSUME", "token": user.web_token}
+        return exchange(node, "POST", "/api/sign_on", {}, request)
     credentials = {"access_key": user.access_key or "unknown", "secret": user.secret}
     return exchange(node, "POST", "/api/session", {}, credentials)
 
@@ -42,7 +45,7 @@ def session_headers(user, node):
 
 
 def basic_headers(user):
-    token = base64.b64encode(f"{user.access_key}:{user.secret}".encode()).decode()
+    token = base64.b64encode(f"{user.session_token or user.access_key}:{user.secret}".encode()).decode()
     return {"Authorization": f"Basic {token}"} if user.access_key else {}
 
 
@@ -55,6 +58,8 @@ def send_once(user, node, operation, request):
     if path == "/api/session" and method == "DELETE":  # ends a second session, not the kept one
         return exchange(node, method, path, {"Cookie": sign_in(user, node)[1]})[0]
     basic = body.pop("basic", path == "/metrics")
+    if basic and user.web_token:  # Basic authentication takes no token
+        basic = False
     headers = basic_headers(user) if basic else session_headers(user, node)
     return exchange(node, method, path, headers, body if method == "POST" else None)[0]
 

@@ -147,7 +147,7 @@ def signing_on(front: str, name: str, outcome: str, role: Callable[[Tenant], str
 
     def build(t: Tenant) -> Request:
         token = make_token(t.world, "neighbor")
-        if front == "native":
+        if front != "sts":
             return {"kind": re.split("[. ]", name)[1], "token": token, "role": role(t)}
         return {"RoleArn": role(t), "RoleSessionName": "matrix", "WebIdentityToken": token}
 
@@ -159,6 +159,7 @@ NATIVE = [pair[0] for pair in PAIRS] + [
     operation_entries("UpdateOpenIDConnectProvider", "provider", "client", "")[0],
     *(signing_on("native", f"sign_on.{k}", OK, lambda t: "") for k in ("PROVIDERS", "ROLES")),
     signing_on("native", "sign_on.REDEEM", INVALID, lambda t: ""),
+    signing_on("native", "sign_on.DEVICE", INVALID, lambda t: ""),
     signing_on("native", "sign_on.ASSUME", OK, lambda t: ""),
     signing_on("native", "sign_on.ASSUME other", DENIED, lambda t: t.arn("role")),
     *map(create_with_role, ["DELIVERY", "FUNCTION", "QUERY"]),
@@ -176,6 +177,8 @@ NATIVE = [pair[0] for pair in PAIRS] + [
     ),
 ]
 ENTRIES = [pair[1] for pair in PAIRS] + [
+    signing_on("console", "/api/sign_on ASSUME", OK, lambda t: ""),
+    signing_on("console", "/api/sign_on ASSUME other", DENIED, lambda t: t.arn("role")),
     signing_on("sts", "AssumeRoleWithWebIdentity", OK, lambda t: "scratch-web"),
     signing_on("sts", "AssumeRoleWithWebIdentity other", DENIED, lambda t: t.arn("role")),
     passing(

@@ -54,6 +54,7 @@ def create_users(world: Any) -> None:
         "signing on": User("anonymous", ACCOUNT, "sign on"),
     }
     controls = {"native": "stream_list", "kinesis": "ListStreams", "kafka": "DescribeCluster"}
+    controls["console"] = "stream_list"
     for front, operation in controls.items():
         for user in get_callers(front):
             world.must(front, operation, {}, world.users[user])
@@ -61,5 +62,6 @@ def create_users(world: Any) -> None:
 
 def get_callers(front: str) -> list[str]:
     """Returns the callers whose kind of credentials the front accepts."""
-    special = {"native": ["web session", "web token"], "kafka": ["web token"], "console": []}
+    special = {"native": ["web session", "web token"], "kafka": ["web token"]}
+    special["console"] = ["web token"]
     return special.get(front, ["web session"])

@@ -19,6 +19,8 @@ export class ApiError extends Error {
 
 export interface Session {
   user: string;
+  /** The name of the session if the user is a role, and otherwise empty. */
+  session: string;
   account: string;
   auth: boolean;
   /** True if the user authenticated with a client certificate, and so cannot sign out. */

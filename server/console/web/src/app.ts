@@ -4,15 +4,16 @@ import { cluster, consoleOf, subscribe, watch } from "./cluster";
 import { fill, h, update } from "./dom";
 import type { Page } from "./live";
 import { type PageKind, pages } from "./pages";
+import { completeSignOn, providerButtons } from "./sign_on";
 
 const root = document.getElementById("app")!;
 let currentSession: Session;
 let shown: Page | null = null;
 let unwatch = (): void => undefined;
 
-function signInPage(): void {
+function signInPage(message = ""): void {
   unwatch();
-  const errorText = h("p.trouble", { role: "alert" });
+  const errorText = h("p.trouble", { role: "alert" }, message);
   const key = h("input", { name: "access_key", autocomplete: "username", required: true });
   const secret = h("input", {
     name: "secret",
@@ -46,6 +47,14 @@ function signInPage(): void {
   document.title = "Sign in: Sluice";
   fill(root, h("main", {}, form));
   key.focus();
+  providerButtons((error) => fill(errorText, error.message)).then(
+    (buttons) => {
+      if (buttons.length === 0) return;
+      form.querySelector("button")?.classList.remove("main");
+      form.firstElementChild?.after(...buttons, errorText, h("p.quiet", {}, "Or use a key:"));
+    },
+    () => undefined, // access keys work without the list
+  );
 }
 
 /** Parses the URL fragment, such as "#/streams/orders?tab=records". */
@@ -170,6 +179,7 @@ function frame(s: Session): void {
           {},
           currentSession.auth
             ? [
+                currentSession.session && h("div", {}, currentSession.session),
                 currentSession.user || "signed in",
                 !currentSession.certificate && [
                   " · ",
@@ -206,11 +216,14 @@ function handleSignOut(e: MouseEvent): void {
 window.addEventListener("signed-out", () => {
   shown?.close();
   shown = null;
-  signInPage();
+  signInPage("Your session has ended. Sign in again.");
 });
 
-session().then(frame, (e: ApiError) => {
-  if (e.status === 401) {
+const redirected = location.pathname.startsWith("/callback/");
+(redirected ? completeSignOn(root) : session()).then(frame, (e: ApiError) => {
+  if (redirected) {
+    signInPage(e.message);
+  } else if (e.status === 401) {
     signInPage();
   } else {
     fill(
