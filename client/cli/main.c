@@ -1,5 +1,6 @@
 /* sluice: the command line. Arguments are read here, each noun has a file of its own. */
 #include "client/cli/cli.h"
+#include "client/cli/login/login.h"
 #include "client/cli/access/quota.h"
 #include "client/cli/jobs/function.h"
 #include "client/cli/kafka_terms.h"
@@ -58,6 +59,7 @@ const struct cli_command *const cli_commands[] = {
     &cli_provider_create, &cli_provider_update, &cli_provider_list, &cli_provider_describe,
     &cli_provider_delete,
     &cli_policy_set, &cli_policy_list, &cli_policy_show, &cli_policy_delete, &cli_policy_attach, &cli_policy_detach,
+    &cli_login_command, &cli_login_credentials, &cli_logout_command,
     &cli_audit_show, &cli_audit_verify,
     &cli_dev_command,
     &cli_cluster_status, &cli_cluster_check, &cli_cluster_rebalance, &cli_cluster_backup, &cli_cluster_restore,
@@ -454,6 +456,7 @@ int main(int argc, char **argv)
     if (c.n_words < c.command->words_min) {
         return cli_usage(&c, "missing argument: expected %s", c.command->words);
     }
+    cli_login_apply(&c);
     int status = c.command->run(&c);
     cli_close(&c);
     if (fflush(stdout) != 0 && status == CLI_DONE) {

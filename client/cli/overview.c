@@ -42,6 +42,8 @@ static const struct overview_row right_rows[] = {
     {"connection", "Store addresses, secrets"},
     {"dead-letter", "Replay failed records"},
     {NULL, "Security"},
+    {"login", "Sign in with a provider"},
+    {"logout", "Delete the login"},
     {"user", "Manage users, access keys"},
     {"quota", "Set quotas, and show who uses what"},
     {"role", "Manage and assume roles"},

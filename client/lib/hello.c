@@ -28,6 +28,18 @@ static char *read_web_token(const struct sluice_client *c, const struct env_conn
     return token;
 }
 
+/* The file of `sluice login` begins with the line "SESSION-TOKEN SECRET". Returns false for a file
+ * with a provider's token. */
+static bool split_session(char *contents, const char **key, const char **secret)
+{
+    if (!str_has_prefix(contents, HELLO_SESSION_PREFIX)) {
+        return false;
+    }
+    *key = strsep(&contents, " ");
+    *secret = contents != NULL ? strsep(&contents, "\n") : "";
+    return true;
+}
+
 uint8_t *hello_pack(const struct sluice_client *c, const struct env_conn *conn, size_t *n)
 {
     const struct sluice_client_options *o = &c->options;
@@ -37,14 +49,15 @@ uint8_t *hello_pack(const struct sluice_client *c, const struct env_conn *conn, 
     hello.version_max = FRAME_VERSION;
     hello.agent = (char *)(uintptr_t)o->agent;
     hello.role = SLUICE__HELLO__ROLE__CLIENT;
-    char *token = NULL;
-    if (o->access_key != NULL && hello_names_role(o->access_key)) {
-        hello.access_key = (char *)(uintptr_t)o->access_key;
-        hello.web_token = token = read_web_token(c, conn);
-    } else if (o->access_key != NULL && (tls_conn_binding(conn, binding) || !tls_conn_secure(conn))) { /* nothing is proved over TLS that could be told on elsewhere */
-        hello.access_key = (char *)(uintptr_t)o->access_key;
+    const char *key = o->access_key, *secret = o->secret_key;
+    char *token = key != NULL && hello_names_role(key) ? read_web_token(c, conn) : NULL;
+    if (token != NULL && !split_session(token, &key, &secret)) {
+        hello.access_key = (char *)(uintptr_t)key;
+        hello.web_token = token;
+    } else if (key != NULL && (tls_conn_binding(conn, binding) || !tls_conn_secure(conn))) { /* nothing is proved over TLS that could be told on elsewhere */
+        hello.access_key = (char *)(uintptr_t)key;
         hello.time_ms = env_wall_ms(c->env);
-        hello_proof(o->access_key, o->secret_key, hello.time_ms, binding, proof);
+        hello_proof(key, secret, hello.time_ms, binding, proof);
         hello.proof = (ProtobufCBinaryData){.len = sizeof proof, .data = proof};
     }
     hello.extras = true;
@@ -55,7 +68,10 @@ uint8_t *hello_pack(const struct sluice_client *c, const struct env_conn *conn, 
         hello.job_account = o->job_account != NULL ? (char *)(uintptr_t)o->job_account : hello.job_account;
     }
     uint8_t *packed = message_pack(&hello.base, n);
-    str_free_secret(token);
+    if (token != NULL) {
+        explicit_bzero(token, IAM_WEB_TOKEN_MAX + 1);
+        free(token);
+    }
     return packed;
 }
 

@@ -303,7 +303,7 @@ static int identify(struct connection *c, const Sluice__Hello *m, char why[ERR_M
         code = by_proof(c, m, why);
     } else {
         err_set(why, "an access key (AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY) or a user "
-                     "certificate (SLUICE_CERT, SLUICE_KEY) is required");
+                     "certificate (SLUICE_CERT, SLUICE_KEY) is required; or run 'sluice login'");
     }
     if (c->caller.ticket_until_ms == 0) { /* else policies are asked about the way that the user came, not about the worker's */
         char address[96];

@@ -14,7 +14,7 @@
 #include "server/console/console.h"
 #include "server/http/http.h"
 
-enum { ADMIN_LOGIN_MAX = 512, BODY_MAX = 2 << 20 /* a record that is put */ };
+enum { ADMIN_LOGIN_MAX = 10 << 10, BODY_MAX = 2 << 20 /* a record that is put */ };
 
 struct admin {
     struct admin_options o;

@@ -4,6 +4,8 @@
 
 #include "proto/error.h"
 #include "proto/util/err.h"
+#include "server/access/session_token.h"
+#include "server/keys/seal.h"
 #include "server/lane/node_memory.h"
 #include "server/node/node_impl.h"
 
@@ -37,6 +39,12 @@ static bool may_read_metrics(void *arg, const struct admin_login *login, const c
     int code = access != NULL && login->access_key != NULL
                    ? access_by_key(access, login->access_key, login->access_key_n, &caller, &secret)
                    : SLUICE_E_UNAUTHENTICATED;
+    char of_session[SECRET_MADE + 1];
+    if (access != NULL && login->access_key_n > CALLER_KEY_MAX) { /* a session's token */
+        code = session_token_open_once(sealer_keys(n->shared.lanes[0]->sealer), access,
+                                       login->access_key, login->access_key_n, &caller, of_session);
+        secret = of_session;
+    }
     if (login->access_key != NULL && (code == SLUICE_E_OK || code == SLUICE_E_UNAUTHENTICATED)) {
         caller_comes_from(&caller, peer);
         const struct sign_in_attempt attempt = {.source = caller.source,
@@ -46,6 +54,7 @@ static bool may_read_metrics(void *arg, const struct admin_login *login, const c
                                                 .secret_n = login->secret_n};
         code = sign_in_limit_verify(&n->sign_in_limit, &attempt, env_now_ms(n->shared.env));
     }
+    explicit_bzero(of_session, sizeof of_session);
     if (code != SLUICE_E_OK) { /* the caller has not proved to own the access key that it named */
         caller = (struct caller){.secure = tls};
         access_key_named(access, login->access_key,

@@ -318,7 +318,7 @@ static int manage_inline_policy(struct cli *c)
 
 /* ---- sessions ---- */
 
-static int print_credentials(const struct cli *c, const Sluice__SessionCredentials *s)
+int cli_print_credentials(const struct cli *c, const Sluice__SessionCredentials *s)
 {
     if (s == NULL) {
         return cli_error("the node's reply contains no credentials");
@@ -351,7 +351,7 @@ static int assume_role(struct cli *c)
     m.session = cli_value(c, "session") != NULL ? get_option(c, "session") : STRING("sluice");
     m.external_id = get_option(c, "external-id");
     int status = cli_iam_send(c, "AssumeRole", m, &reply);
-    status = status == CLI_DONE ? print_credentials(c, reply->credentials) : status;
+    status = status == CLI_DONE ? cli_print_credentials(c, reply->credentials) : status;
     cli_free(reply);
     return status;
 }

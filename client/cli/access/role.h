@@ -18,4 +18,7 @@ int cli_iam_send(struct cli *c, const char *operation, Sluice__IamRequest m,
 /* Prints the verb and the name if `status` is CLI_DONE. Returns `status`. */
 int cli_iam_report(const struct cli *c, int status, const char *verb, const char *name);
 
+/* Prints shell variables, or JSON for AWS's credential_process. Returns the exit status. */
+int cli_print_credentials(const struct cli *c, const Sluice__SessionCredentials *s);
+
 #endif

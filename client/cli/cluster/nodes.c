@@ -5,6 +5,7 @@
 #include <stdlib.h>
 
 #include "client/cli/http.h"
+#include "client/cli/login/login.h"
 #include "client/common/exposition.h"
 #include "proto/util/err.h"
 #include "storage/tls/env_tls_conn.h"
@@ -18,7 +19,7 @@ struct ask {
     struct asking *all;
     struct cli_node *node;
     bool logged_in;
-    char request[1400];
+    char request[12 << 10];
 };
 struct asking { struct cli *cli; struct env_timer timer; struct ask *v; size_t n, open; };
 
@@ -35,10 +36,11 @@ static void on_ready(struct http_client *h) { request(h->user, ""); }
 /* Asks again, with access key and secret. False: there are none. */
 static bool log_in(struct ask *a)
 {
-    enum { TEXT = 300 };
+    enum { TEXT = 7500 };
     const struct cli *c = a->all->cli;
     char text[TEXT], coded[(TEXT + 2) / 3 * 4 + 1], header[sizeof coded + 30];
     int n = c->access_key != NULL && c->secret_key != NULL ? snprintf(text, sizeof text, "%s:%s", c->access_key, c->secret_key) : 0;
+    n = n == 0 ? cli_login_format_basic(c, text, sizeof text) : n;
     a->logged_in = n > 0 && n < TEXT;
     if (a->logged_in) {
         EVP_EncodeBlock((unsigned char *)coded, (const unsigned char *)text, n);
