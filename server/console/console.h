@@ -2,6 +2,7 @@
  * also use (deploy/manual/reference/api.md).
  *
  *   GET  /             the pages, from console_files.c
+ *   POST /api/sign_on  a step of the sign-in through a provider, which redirects to /callback/...
  *   POST /api/session  sign in with {"access_key": ..., "secret": ...};
  *                      GET returns the current user, DELETE signs out
  *   POST /api/records  read records in human-readable form (records.c)

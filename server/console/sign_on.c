@@ -31,6 +31,11 @@ static void on_result(void *arg, const struct sign_on_result *result)
 void console_sign_on(struct console_call *k)
 {
     char err[ERR_MAX];
+    if (json_object_get(k->input, "policy") != NULL ||
+        json_object_get(k->input, "policy_arns") != NULL) {
+        console_fail(k, SLUICE_E_INVALID, "a console session cannot have a session policy", NULL);
+        return;
+    }
     ProtobufCMessage *m = message_from_json(&sluice__sign_on__descriptor, k->input, err);
     if (m == NULL) {
         console_fail(k, SLUICE_E_INVALID, err, NULL);

@@ -174,6 +174,8 @@ def test_device_flow() -> None:
 def test_renewal() -> None:
     first, browser, output = stored(), provider.browser(), WORK / "tail"
     request = {"kind": "ASSUME", "token": provider.token("carol"), "duration_s": 900}
+    limited = request | {"policy": (WORK / "policy").read_text()}
+    equal("a session policy is not ignored", fetch(f"{CONSOLES[1]}/api/sign_on", limited), 400)
     fetch(f"{CONSOLES[1]}/api/sign_on", request, browser)
     equal("a console session", fetch(f"{CONSOLES[1]}/api/session", browser=browser), 200)
     with output.open("w") as file:
