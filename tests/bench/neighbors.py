@@ -55,7 +55,8 @@ class User:
         return done.stdout
 
     def add_user(self, name: str) -> "User":
-        allow = {"Effect": "Allow", "Action": ["kinesis:*", "sluice:Get*"], "Resource": "*"}
+        actions = ["kinesis:*", "sluice:GetClusterStatus", "sluice:UpdateStream*"]
+        allow = {"Effect": "Allow", "Action": actions, "Resource": "*"}
         self.cli(f"user create {name}")
         self.cli(f"policy set {name} -", json.dumps({"Version": "2012-10-17", "Statement": allow}))
         self.cli(f"policy attach {name} --user {name}")
@@ -279,7 +280,7 @@ def create_streams() -> list[str]:
     bob.cli("stream create limited --shards 3 --limits kinesis")
     bob.cli("stream create unlimited --shards 3 --limits off")
     bob.cli(f"bench put --stream table --shards {SHARDS} --records {args.records // 4}")
-    bob.cli("stream update table --cleanup compact --max-compaction-lag 1s")
+    admin.cli("stream update table --cleanup compact --max-compaction-lag 1s")
     bob.cli(f"bench put --stream old --shards {SHARDS} --records {args.records}")
     c, arn = bob.connect_http(0), STREAM_ARN + "old"
     replies = (
