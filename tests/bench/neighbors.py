@@ -213,7 +213,7 @@ NEIGHBORS: dict[str, tuple[int, Callable[[int], None], str]] = {
 
 def generate_load(name: str) -> None:
     os.setpgid(0, 0)
-    os.nice(10)
+    os.nice(19)
     threads, function, _ = NEIGHBORS[name]
     errors = itertools.count()
 
