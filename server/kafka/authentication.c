@@ -67,7 +67,9 @@ void kafka_accept_caller(struct kafka_connection *c, const struct caller *caller
     caller_comes_from(&c->caller, c->peer);
     memcpy(c->account, caller->kind == CALLER_USER ? caller->account : l->settings.account,
            sizeof c->account);
-    lane_audit_connect(l, &c->caller, "kafka");
+    if (!caller_is_role(caller)) { /* server/oidc/ records these, with the token's subject */
+        lane_audit_connect(l, &c->caller, "kafka");
+    }
     c->shards = front_client_open_for_lane(l, &c->caller, c->account);
     kafka_sasl_free(c);
 }
