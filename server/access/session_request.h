@@ -4,7 +4,7 @@
 
 #include "server/access/iam_rights.h"
 
-/* Checks the session's name, duration and sizes. Returns false and fills `err` if one is invalid. */
+/* Checks the session's name, duration and sizes. Returns false and fills `err` on failure. */
 bool session_request_check(const Sluice__IamRequest *m, char err[ERR_MAX]);
 
 struct requested_policy {

@@ -9,7 +9,6 @@
 #include <strings.h>
 
 #include "proto/base.h"
-#include "proto/iam.h"
 #include "proto/base64.h"
 #include "proto/iam.h"
 #include "server/policy/policy_impl.h"
@@ -319,37 +318,28 @@ static bool read_principals(struct reader *r, const json_t *j, const char *eleme
     } else if (json_string_value(j) == NULL || strcmp(json_string_value(j), "*") != 0) {
         return fail(r, "%s is neither \"*\" nor {\"AWS\": ...}", element);
     }
-    unsigned n = j != NULL ? list_count(r, j, element) : 0;
-    unsigned n_services = services != NULL ? list_count(r, services, element) : 0;
-    unsigned n_providers = providers != NULL ? list_count(r, providers, element) : 0;
-    if ((j != NULL && n == 0) || (services != NULL && n_services == 0) ||
-        (providers != NULL && n_providers == 0)) {
-        return false;
+    const json_t *const lists[] = {j, services, providers};
+    unsigned counts[ARRAY_LEN(lists)] = {0}, n = 0;
+    for (unsigned k = 0; k < ARRAY_LEN(lists); n += counts[k++]) {
+        if (lists[k] != NULL && (counts[k] = list_count(r, lists[k], element)) == 0) {
+            return false;
+        }
     }
-    if (n + n_services + n_providers == 0) {
+    if (n == 0) {
         return fail(r, "%s is empty", element);
     }
-    struct policy_principal *v = room(r, n + n_services + n_providers, sizeof *v);
-    if (v == NULL) {
-        return false;
-    }
+    struct policy_principal *v = room(r, n, sizeof *v);
     out->v = v;
-    for (; out->n < n; out->n++) {
-        if (!read_principal(r, json_string_value(list_at(j, out->n)), &v[out->n])) {
-            return false;
-        }
-        if (out->negated && v[out->n].kind == PRINCIPAL_ANYBODY) {
-            return fail(r, "NotPrincipal \"*\" matches nobody");
-        }
-    }
-    for (unsigned i = 0; i < n_providers; i++) {
-        if (!read_provider(r, json_string_value(list_at(providers, i)), &v[out->n++])) {
-            return false;
-        }
-    }
-    for (unsigned i = 0; i < n_services; i++) {
-        if (!read_service(r, json_string_value(list_at(services, i)), &v[out->n++])) {
-            return false;
+    bool (*const readers[])(struct reader *, const char *, struct policy_principal *) = {
+        read_principal, read_service, read_provider};
+    for (unsigned k = 0; k < ARRAY_LEN(lists); k++) {
+        for (unsigned i = 0; i < counts[k]; i++, out->n++) {
+            if (v == NULL || !readers[k](r, json_string_value(list_at(lists[k], i)), &v[out->n])) {
+                return false;
+            }
+            if (out->negated && v[out->n].kind == PRINCIPAL_ANYBODY) {
+                return fail(r, "NotPrincipal \"*\" matches nobody");
+            }
         }
     }
     return true;
