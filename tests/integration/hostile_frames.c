@@ -253,11 +253,11 @@ static void hellos(struct hostile *h)
     m.role = (Sluice__Hello__Role)7;
     hello_with(h, "HELLO of an unknown role", &m, CODES(SLUICE_E_PROTOCOL, SLUICE_E_NOT_SUPPORTED));
     m.role = SLUICE__HELLO__ROLE__CLIENT;
-    char *agent = xmalloc(8001);
-    memset(agent, 'a', 8000);
-    agent[8000] = '\0';
+    char *agent = xmalloc(25001);
+    memset(agent, 'a', 25000);
+    agent[25000] = '\0';
     m.agent = agent;
-    hello_with(h, "HELLO of 8000 bytes", &m, CODES(SLUICE_E_TOO_LARGE));
+    hello_with(h, "HELLO of 25000 bytes", &m, CODES(SLUICE_E_TOO_LARGE));
     free(agent);
 
     for (int round = 0; round < 50; round++) {

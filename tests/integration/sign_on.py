@@ -1,6 +1,7 @@
 """See sign_on.sh. Usage: sign_on.py [PART...]"""
 
 import base64
+import functools
 import hashlib
 import json
 import os
@@ -195,6 +196,8 @@ def run_worker(token_file: str) -> None:
     rule = document({"Action": "sluice:RunJobs", "Resource": "*"})
     sluice("role", "policy", "pod", "jobs", "--set", "-", text=rule)
     store = Store()
+    options = "--kind=s3", f"--address={store.url}", "--user=u", "--default"
+    sluice("connection", "create", "lake", *options, secret="secret")
     command = [f"{sluice.program}-worker", "--metrics", "", "--ca", os.environ["SLUICE_CA"]]
     command += ["--endpoints", os.environ["SLUICE_ENDPOINTS"], "--function-folder", WORK / "code"]
     worker = subprocess.Popen(command, env=without_credentials(SLUICE_TOKEN_FILE=token_file))
@@ -308,20 +311,24 @@ def overload() -> None:
     fetches, start = company.count_requests("/jwks"), time.monotonic()
     with mock.patch.object(socket, "create_connection", connect_from_second_address):
         senders = [client_native.Connection(User("admin", "", *ADMIN), 1, {}) for _ in range(4)]
-    for pool, request, own in (
-        ("requests", {"kind": "ROLES", "token": valid[:-4] + "AAAA"}, {"token": valid}),
-        ("key_waits", {"kind": "ROLES", "token": unknown}, {"token": valid}),
-        ("codes", get_code() | {"code": "wrong"}, get_code()),
-    ):
-        name = f'pool_refusals_total{{pool="sign_on_{pool}"}}'
+
+    def fills(pool: str, request: dict[str, str]) -> bool:
+        own = get_code() if pool == "codes" else {"kind": "ASSUME", "token": valid}
         cluster("pause", "1")  # the requests then arrive together
         for sender in senders * 80:
             sender.send("sign_on", request)
         cluster("resume", "1")
-        equal(f"another address and {pool}", sign_on(**{"kind": "ASSUME"} | own).outcome, OK)
+        equal(f"another address and {pool}", sign_on(**own).outcome, OK)
         kinds = {sender.read_frame()[0] for sender in senders * 80}
         equal("each bad request gets an error", kinds, {client_native.ERROR})
-        check(f"{pool} was full", metric(name) > 0)
+        return metric(f'pool_refusals_total{{pool="sign_on_{pool}"}}') > 0
+
+    for pool, request in (
+        ("requests", {"kind": "ROLES", "token": valid[:-4] + "AAAA"}),
+        ("key_waits", {"kind": "ROLES", "token": unknown}),  # only a second refresh is delayed
+        ("codes", get_code() | {"code": "wrong"}),
+    ):
+        check(f"{pool} was full", until(20, functools.partial(fills, pool, request)))
     fetches = company.count_requests("/jwks") - fetches
     check("refreshes are limited", fetches <= 3 + (time.monotonic() - start) / 3, fetches)
 

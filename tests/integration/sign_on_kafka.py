@@ -59,10 +59,19 @@ def kafka_sessions() -> None:
     equal("a renewed one is not", renewed.call("DescribeCluster", {}).outcome, OK)
 
 
+def count_closed() -> float:
+    names = "authentication_failures", "connections_timed_out", "protocol_errors"
+    return sum(metric(f"kafka_{name}_total", node) for name in names for node in NODES)
+
+
 def librdkafka() -> None:
     """The client gets tokens of a few seconds from the provider, and renews them under load."""
     create_role("service", company.issuer, "sub=service")
-    errors, received = [], []
+    sluice("stream", "create", "renewals")
+    rule = document({"Action": "sluice:*Application", "Resource": "*"})
+    sluice("role", "policy", "service", "groups", "--set", "-", text=rule)
+    await_nodes()
+    errors, received, closed = [], [], count_closed()
     settings = {
         "bootstrap.servers": os.environ["KAFKA_BOOTSTRAP_SERVERS"],
         "security.protocol": "SASL_SSL",
@@ -77,10 +86,6 @@ def librdkafka() -> None:
     }
     producer = Producer(settings | {"enable.idempotence": True})
     consumer = Consumer(settings | {"group.id": "readers", "auto.offset.reset": "earliest"})
-    sluice("stream", "create", "renewals")
-    rule = document({"Action": "sluice:*Application", "Resource": "*"})
-    sluice("role", "policy", "service", "groups", "--set", "-", text=rule)
-    await_nodes()
     consumer.subscribe(["renewals"])
 
     def count_renewals() -> float:
@@ -90,7 +95,11 @@ def librdkafka() -> None:
         received.extend(int(m.value()) for m in consumer.consume(1000, 0.02))
         return len(received)
 
-    sent, before, deadline = 0, count_renewals(), time.monotonic() + 120
+    # While a cluster's first group is being created, the client reports its own reconnections.
+    producer.produce("renewals", "0")
+    check("the consumer joins", until(20, consume))
+    errors.clear()
+    sent, before, deadline = 1, count_renewals(), time.monotonic() + 120
     while count_renewals() < before + 10 and time.monotonic() < deadline:
         for _ in range(50):
             producer.produce("renewals", str(sent))
@@ -101,4 +110,5 @@ def librdkafka() -> None:
     until(20, lambda: consume() >= sent)
     check("each arrives once, in order", received == list(range(sent)), len(received))
     equal("without an error", errors, [])
+    equal("no node has closed a connection", count_closed(), closed)
     consumer.close()

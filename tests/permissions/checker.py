@@ -82,7 +82,7 @@ class Checker:
         if entry.front == "native" and entry.operation != "hello":
             expected = {entry.control if entry.public else UNAUTHENTICATED}
             expected = {OK} if entry.operation == "ping" else expected
-            request = entry.build(self.world.victim)
+            request = entry.build(self.world.victim) | {"payload": b""}  # any would be TOO_LARGE
             self.cell(entry, "signing on", self.world.users["signing on"], request, expected)
         if entry.front == "native" and entry.operation not in ("hello", "ping"):
             return  # without an accepted Hello, the request is never sent

@@ -32,19 +32,23 @@ sasl.jaas.config=$package.OAuthBearerLoginModule required extension_role="$1";
 END
 }
 
-count_renewals() {
+has_renewed() {
     local node
     for node in ${ADMIN_ENDPOINTS//,/ }; do curl -s "http://${node#*://}/metrics"; done |
-        awk '$1 == "sluice_kafka_reauthentications_total" { n += $2 } END { print n }'
+        awk '$1 == "sluice_kafka_reauthentications_total" { n += $2 } END { exit n < 3 }'
 }
 
 use_role writer
-check "a producer outlives its tokens" kafka_tool 0 VerifiableProducer --topic orders \
-    --max-messages 2500 --throughput 100 --command-config "$work/client.properties"
-check "without a disconnection" [ "$(grep -ci 'disconnect\|send_error' "$work/err")" = 0 ]
+in_background "$work/producer.log" "${java[@]}" org.apache.kafka.tools.VerifiableProducer \
+    --bootstrap-server "$KAFKA_BOOTSTRAP_SERVERS" --topic orders --throughput 50 \
+    --command-config "$work/client.properties"
+until_pause_s=1 check "a producer reauthenticates three times" until_ok 60 has_renewed
+kill "$background_pid"
+wait "$background_pid" || true
+check "without a disconnection" exits 1 grep -i 'disconnect\|send_error' "$work/producer.log"
+acknowledged=$(grep -c producer_send_success "$work/producer.log")
 check "each record is stored once, in order" \
-    cmp <(read_topic orders "${kcat_admin[@]}") <(seq 0 2499)
-check "it has reauthenticated" [ "$(count_renewals)" -ge 2 ]
+    cmp <(read_topic orders "${kcat_admin[@]}") <(seq 0 $((acknowledged - 1)))
 use_role other
 check "another role fails" kafka_tool 1 TopicCommand --list \
     --command-config "$work/client.properties"

@@ -46,7 +46,7 @@ static void test_every_kind_has_an_entry(void **state)
         const struct action_choice *shard = actions_of_shard(kind);
         if (shard != NULL) {
             assert_non_null(shard->any[0].name);
-        } else if (kind != FRAME_PING) {
+        } else if (kind != FRAME_PING && kind != FRAME_SIGN_ON) {
             assert_string_not_equal(needs(kind, NULL), ""); /* even if it says nothing */
         }
     }

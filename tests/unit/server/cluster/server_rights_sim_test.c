@@ -225,6 +225,7 @@ STORY(whatever_he_sends)
         case FRAME_POSITION: code = position(c, SLUICE__POSITION__KIND__LATEST, "").code; break;
         case FRAME_RESOLVE: code = resolve(c, &p, 0).code; break;
         case FRAME_SUBSCRIBE: code = subscribe(c, consumer, &correlation); break;
+        case FRAME_SIGN_ON: CHECK(request_code(c, kind, &empty) == 0); continue; /* it is public */
         default: break;
         }
         if (code != SLUICE_E_DENIED) {
