@@ -9,7 +9,8 @@ from botocore.config import Config
 from botocore.exceptions import ClientError
 from checks import check, equal, finish, until
 
-ENDPOINT, ONCE = os.environ["AWS_ENDPOINT_URL"], Config(retries={"max_attempts": 0})
+ENDPOINT = os.environ["KINESIS_ENDPOINTS"].split(",")[0]
+ONCE = Config(retries={"max_attempts": 0})
 kinesis, firehose, logs = (
     boto3.client(name, endpoint_url=ENDPOINT, config=ONCE)
     for name in ("kinesis", "firehose", "logs")

@@ -33,11 +33,11 @@ must "of their creator" until_prints 10 6 usage_of ann .used.shards
 check "a second delivery fails" exits 1 "${ann[@]}" delivery create e --to http --connection c
 check "with the reason" says "shard quota of account $team is 7, with 6 in use"
 
-must "a record" exits 0 "${ann[@]}" put orders --key k data
+must "a record" "${ann[@]}" put orders --key k <<<data
 must "a storage quota" exits 0 "$sluice" quota set --user ann --account $team --stored-bytes 1
 must "is reached" until_prints 20 true usage_of ann .refusing_puts
 check "AWS clients get the reasons" "${as_ann[@]}" /usr/bin/python3 "$kafka_tests/quota_limits.py"
-check "others still write" "$sluice" produce input < <(seq -f '{"n": %g}' 100)
+check "others still write" "$sluice" put input < <(seq -f '{"n": %g}' 100)
 metrics() {
     for node in ${ADMIN_ENDPOINTS//,/ }; do
         curl -s --cert "$SLUICE_CERT" --key "$SLUICE_KEY" "$node/metrics"

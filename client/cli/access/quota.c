@@ -284,7 +284,7 @@ static int run_usage(struct cli *c)
     if (status != CLI_DONE) {
         return status;
     }
-    status = cli_request(c, (enum frame_kind)194, &request.base, NULL, &activity);
+    status = cli_request(c, FRAME_ACTIVITY, &request.base, NULL, &activity);
     if (status == CLI_DONE) {
         print_usage(c, quotas, activity);
         cli_free(activity);

@@ -147,8 +147,10 @@ function editor(row: Row, isNew: boolean, done: () => void): HTMLElement {
     const subject = { scope: scope.value, account: account.value, user: user.value };
     call("quota_change", { ...subject, set, unset }).then(done, (e: ApiError) => errorView.show(e));
   };
-  return card(
-    isNew ? "Set a quota" : "Edit a quota",
+  return h(
+    "section.card.spaced",
+    {},
+    h("h2", {}, isNew ? "Set a quota" : "Edit a quota"),
     errorView.element,
     form(
       "Save",
@@ -204,7 +206,7 @@ export function quotas(where: Where): Page {
       {},
       h("div.head", {}, h("h1", {}, "Quotas")),
       errorView.element,
-      card("Users and accounts", usage),
+      h("section.card.spaced", {}, h("h2", {}, "Users and accounts"), usage),
       editing,
       card("Shared pools", pools),
     ),
