@@ -18,7 +18,8 @@ struct session_credentials {
 };
 
 /* Issues credentials for `session`, which is a role with an expiry. `access_version` is that of a
- * state that has the role and any stored policy. `policy` is the policy that the token carries, or NULL. Returns 0 or KEY_UNAVAILABLE. */
+ * state that has the role and any stored policy. `policy` is the policy that the token carries, or
+ * NULL. Returns 0 or KEY_UNAVAILABLE. */
 int session_token_issue(const struct keyring *k, struct env *env, const char *partition,
                         const struct caller *session, const Sluice__SessionPolicy *policy,
                         uint64_t access_version, struct session_credentials *out);

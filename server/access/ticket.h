@@ -29,8 +29,8 @@ int ticket_issue(const struct keyring *k, const struct access *a, struct env *en
                  const struct caller *who, uint64_t until_ms, struct ticket *out, const char **err);
 bool ticket_has_prefix(const char *access_key);
 /* Decrypts a ticket id into *caller (including ticket_until_ms) and the secret that the holder must
- * prove. Returns 0, UNAUTHENTICATED if the ticket is invalid or expired, KEY_UNAVAILABLE, or a code of session_policy_receive(). It
- * does not check whether the user is still enabled; use access_still() for that. */
+ * prove. Returns 0, UNAUTHENTICATED if the ticket is invalid or expired, KEY_UNAVAILABLE, or a code
+ * of session_policy_receive(). Use access_still() to check whether the user is still enabled. */
 int ticket_open(const struct keyring *k, const struct access *a, const char *id, uint64_t now_ms,
                 struct caller *caller, char secret[TICKET_SECRET_MAX + 1]);
 /* Returns true if a ticket holder may send requests of this frame kind. */

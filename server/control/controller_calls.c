@@ -456,6 +456,7 @@ static void start(struct controller *c, uint8_t kind, uint64_t correlation, cons
         call_error(call, code, why);
         return;
     }
+    call->is_barrier = call->share != NULL && call != TAILQ_FIRST(&c->calls) && call_revokes(call);
     call_step(call);
 }
 

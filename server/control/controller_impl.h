@@ -182,6 +182,7 @@ struct call {
     uint64_t round;                /* orders the list of calls */
     bool delayed;                  /* by a pool, which has counted that */
     bool within_shares;            /* the leader has admitted all entries of this attempt */
+    bool is_barrier;               /* no later call overtakes it */
 };
 
 /* controller_usage.c: what this node tells of its counters. */

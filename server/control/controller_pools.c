@@ -77,7 +77,7 @@ static void explain_refusal(struct call *call, const struct fair_pool *pool)
 }
 
 /* The list is sorted by round, and a user has one call in each. A user without calls joins after
- * the round of the first waiting call. */
+ * the round of the first waiting call, and after every revocation by an administrator. */
 static void insert_in_turn(struct call *call)
 {
     struct controller *c = call->c;
@@ -91,7 +91,8 @@ static void insert_in_turn(struct call *call)
     call->round = TAILQ_FIRST(&c->calls)->round + 1;
     TAILQ_FOREACH(other, &c->calls, next)
     {
-        if (other->share == call->share || (!found_waiting && other->state == CALL_RETRY)) {
+        if (other->share == call->share || other->is_barrier ||
+            (!found_waiting && other->state == CALL_RETRY)) {
             call->round = other->round + 1;
         }
         found_waiting = found_waiting || other->state == CALL_RETRY;
@@ -146,7 +147,7 @@ void call_serve_in_turn(struct call *call, void (*serve)(struct call *call))
         serve(call);
         return;
     }
-    /* One slow read can exceed the whole pool, and must not delay the first read of another user. */
+    /* One slow read can exceed the whole pool, and must not delay another user's first read. */
     if (fair_pool_usage(pool, &tenant).user == 0 || call_admit_or_delay(call, pool)) {
         const struct fair_share *share = fair_pool_take(pool, &tenant, READ_OVERHEAD_US);
         const uint64_t began_ns = env_clock_ns(env);

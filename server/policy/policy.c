@@ -393,3 +393,16 @@ bool policy_has_deny(const struct policy *p)
     }
     return false;
 }
+
+size_t policy_memory(const struct policy *p)
+{
+    return p != NULL ? sizeof *p + p->arena.total : 0;
+}
+
+void policy_free(struct policy *p)
+{
+    if (p != NULL) {
+        arena_deinit(&p->arena);
+        free(p);
+    }
+}

@@ -682,16 +682,3 @@ struct policy *policy_parse_new(const char *json, size_t n, enum policy_use use,
 }
 
 struct policy *policy_parse(const char *json, size_t n, enum policy_use use, char err[256]) { return parse(json, n, use, NULL, err); }
-
-size_t policy_memory(const struct policy *p)
-{
-    return p != NULL ? sizeof *p + p->arena.total : 0;
-}
-
-void policy_free(struct policy *p)
-{
-    if (p != NULL) {
-        arena_deinit(&p->arena);
-        free(p);
-    }
-}

@@ -7,7 +7,7 @@
  *
  * Hourly rows are kept for USAGE_HOURS_DAYS days, then daily (UTC) rows for USAGE_DAYS. Above
  * USAGE_BYTES_MAX, hours are rolled up into days earlier, and then the oldest days are dropped.
- * From FEATURE_LEVEL_ACCOUNT_SHARES, that spares the accounts within an equal share of the limit. */
+ * From FEATURE_LEVEL_ACCOUNT_SHARES, that spares accounts within an equal share of the limit. */
 #ifndef SLUICE_USAGE_LEDGER_H
 #define SLUICE_USAGE_LEDGER_H
 
