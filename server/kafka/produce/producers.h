@@ -35,7 +35,8 @@ struct kafka_producers {
 void kafka_producers_init(struct kafka_producers *all, struct fair_pools *pools);
 void kafka_producers_deinit(struct kafka_producers *all);
 /* Finds or adds a producer, and forgets old ones. The key is not 0, and covers the epoch. The
- * result is valid until the next call. A user who has used up their share loses their own least recently used producer. */
+ * result is valid until the next call. A user who has used up their share loses their own least
+ * recently used producer. */
 struct kafka_producer *kafka_producers_get(struct kafka_producers *all, const struct tenant *tenant,
                                            uint64_t key, uint64_t now_ms);
 
