@@ -11,12 +11,30 @@ void node_memory_init_pools(struct node_memory *m)
     m->aws_uploads.limit = AWS_UPLOADS_MAX;
 }
 
+const struct atomic_pool *node_memory_get_pool(const struct node_memory *m, size_t i,
+                                               const char **name)
+{
+    const struct {
+        const char *name;
+        const struct atomic_pool *pool;
+    } pools[] = {{"aws_memory", &m->aws_memory},
+                 {"aws_put_memory", &m->aws_puts},
+                 {"aws_uploads", &m->aws_uploads},
+                 {"admin_memory", &m->admin_memory}};
+    if (i >= ARRAY_LEN(pools)) {
+        return NULL;
+    }
+    *name = pools[i].name;
+    return pools[i].pool;
+}
+
 void node_memory_report_pools(const struct node_memory *m, struct pool_totals *to)
 {
-    atomic_pool_report(&m->aws_memory, "aws_memory", to);
-    atomic_pool_report(&m->aws_puts, "aws_put_memory", to);
-    atomic_pool_report(&m->aws_uploads, "aws_uploads", to);
-    atomic_pool_report(&m->admin_memory, "admin_memory", to);
+    const char *name;
+    const struct atomic_pool *pool;
+    for (size_t i = 0; (pool = node_memory_get_pool(m, i, &name)) != NULL; i++) {
+        atomic_pool_report(pool, name, to);
+    }
 }
 
 /* Returns the bytes that other waiters need that have waited longer than `own` since since_ms. */

@@ -60,6 +60,9 @@ static inline uint64_t lane_request_limit(const struct lane *l)
 /* Sets the limits of the pools from the budget. */
 void node_memory_init_pools(struct node_memory *m);
 void node_memory_report_pools(const struct node_memory *m, struct pool_totals *to);
+/* Returns the node-wide pool with this index, and sets *name. Returns NULL after the last one. */
+const struct atomic_pool *node_memory_get_pool(const struct node_memory *m, size_t i,
+                                               const char **name);
 
 /* Reserves memory for a transfer. Returns false if there is none; the caller then retries with each
  * tick, and callers are served in order. One transfer is admitted whatever its size. */

@@ -8,6 +8,7 @@
 #include "server/access/quotas.h"
 #include "server/control/controller.h"
 #include "server/lane/lane_pools.h"
+#include "server/lane/node_memory.h"
 #include "server/lane/traffic.h"
 #include "server/shard/request.h"
 
@@ -150,6 +151,31 @@ static void add_local_pool(struct activity_gather *g, const struct fair_pool *po
     fair_pool_deinit(&part);
 }
 
+/* The pools that all lanes share store no names, so each active user is looked up in them. */
+static void add_node_pools(struct activity_gather *g, const struct traffic_row *rows, size_t n)
+{
+    const char *name;
+    const struct atomic_pool *pool;
+    for (size_t i = 0; (pool = node_memory_get_pool(g->home->node->memory, i, &name)) != NULL;
+         i++) {
+        struct fair_pool part;
+        fair_pool_init(&part, NULL, name, pool->limit);
+        for (const struct traffic_row *row = rows; row < rows + n; row++) {
+            if (row->user[0] != '\0') {
+                const struct tenant tenant = {.account = row->account, .user = row->user};
+                const struct tenant_key key = tenant_key_make(&tenant);
+                fair_pool_take(&part, &tenant,
+                               max_u64(atomic_pool_usage(pool, key).user,
+                                       atomic_pool_usage(pool, tenant_key_flatten(key)).user));
+            }
+        }
+        part.used = pool->used;
+        part.refusals = pool->refusals;
+        add_local_pool(g, &part);
+        fair_pool_deinit(&part);
+    }
+}
+
 static bool names_fit(const char *account, const char *user)
 {
     return strlen(account) < TENANT_ACCOUNT_SIZE && strlen(user) < TENANT_USER_SIZE;
@@ -253,6 +279,7 @@ static void deliver_reply(struct lane *home, void *arg)
             add_local_user(g, &rows[i]);
         }
     }
+    add_node_pools(g, rows, n_rows);
     m->nodes = xcalloc(g->n_peers + 1, sizeof *m->nodes);
     m->missing_nodes = xcalloc(g->n_peers + 1, sizeof *m->missing_nodes);
     m->nodes[m->n_nodes++] = home->node->identity.node_id;

@@ -2,6 +2,7 @@
  * uses what. All times are simulated. */
 #include "proto/message.h"
 #include "proto/util/array.h"
+#include "server/lane/node_memory.h"
 #include "server/lane/traffic.h"
 #include "server/native/activity.h"
 #include "tests/unit/server/kafka/kafka_fetch_fixture.h"
@@ -337,6 +338,8 @@ STORY(activity_covers_all_nodes_and_only_what_the_caller_may_see)
     }
     connect_as(1, &bob);
     connect_as(1, &eve);
+    atomic_pool_take(&w->nodes[1].node->shared.memory->aws_puts,
+                     tenant_key_make(&(struct tenant){.account = ACCOUNT, .user = "bob"}), 7);
     const Sluice__ActivityReply *m = activity_for(ACCOUNT, "admin", "");
     CHECK(m->scope == SLUICE__ACTIVITY_REPLY__SCOPE__CLUSTER && m->n_nodes == 3);
     CHECK(row_of(m, "ann")->connections == 4 && row_of(m, "ann")->node_connections == 2);
@@ -344,6 +347,8 @@ STORY(activity_covers_all_nodes_and_only_what_the_caller_may_see)
     const Sluice__PoolActivity *pool = pool_of(m, "connections");
     CHECK(pool->n_holders == 4 && pool->holders[0]->held == 4);
     CHECK(strcmp(pool->holders[0]->user, "ann") == 0);
+    pool = pool_of(m, "aws_put_memory");
+    CHECK(pool->used == 7 && pool->n_holders == 1 && strcmp(pool->holders[0]->user, "bob") == 0);
 
     m = activity_for(ACCOUNT, "bob", "");
     pool = pool_of(m, "connections");
