@@ -62,7 +62,8 @@ int job_request(struct job *j, enum frame_kind kind, const ProtobufCMessage *mes
                 const struct sluice_call_options *o, struct job_reply *reply);
 
 /* Like sluice_fetch(), with the job's client. On success the caller frees out->data; `message` and
- * `children` are not set. Otherwise it returns the error code and fills `err`. Blocks. */
+ * `children` are not set. Otherwise it returns the error code and fills `err`. Blocks, and
+ * waits for a quota beyond the timeout, until the job stops. */
 int job_fetch(struct job *j, const char *stream, uint32_t shard,
               const struct sluice_fetch_options *o, struct sluice_fetched *out, char err[ERR_MAX]);
 

@@ -277,7 +277,10 @@ int job_fetch(struct job *j, const char *stream, uint32_t shard,
     struct blocking_fetch f = {
         .call = {.job = j}, .stream = stream, .shard = shard, .options = o, .out = out};
     *out = (struct sluice_fetched){0};
-    int code = loop_call_wait(&f.call, job_send_fetch);
+    int code;
+    do { /* a failure would make the job repeat its earlier reads, which adds to the debt */
+        code = loop_call_wait(&f.call, job_send_fetch);
+    } while (code == SLUICE_E_THROTTLED && !atomic_load(&j->stop));
     if (code != 0) {
         err_set(err, "%s", f.reason[0] != '\0' ? f.reason : sluice_error_text(code));
     }

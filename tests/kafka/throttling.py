@@ -12,6 +12,7 @@ import subprocess
 import sys
 import time
 from collections.abc import Callable
+from concurrent.futures import ThreadPoolExecutor
 from typing import Any
 
 import boto3
@@ -172,7 +173,8 @@ def test_boto3() -> None:
     events = [{"timestamp": int(time.time() * 1000), "message": "m"}]
     equal("Logs", error_of(logs.put_log_events, **names, logEvents=events), "ThrottlingException")
     equal("its reads", error_of(logs.get_log_events, **names), "ThrottlingException")
-    sluice("delivery", "create", "direct", "--to", "files:direct/")
+    sluice("connection", "create", "disk", "--kind", "files", "--address", "out")
+    sluice("delivery", "create", "direct", "--to", "files:direct/", "--connection", "disk")
     put, direct = user.aws("firehose").put_record, {"Record": {"Data": b"x"}}
     expected = "ServiceUnavailableException"
     error = until_equal(10, lambda: error_of(put, DeliveryStreamName="direct", **direct), expected)
@@ -238,9 +240,26 @@ def test_jobs() -> None:
     check("and counts", until(5, lambda: user.metric("out_bytes_total") > before + 700_000))
 
 
+def test_failover() -> None:
+    user = User("many", "--bytes-in", str(RATE // 4))
+    sluice("stream", "create", "wide", "--shards", "12")
+    cluster, directory = os.environ["COMPAT_CLUSTER"], os.environ["COMPAT_DIR"]
+    with ThreadPoolExecutor() as pool:
+        put = pool.submit(sluice, "put", "wide", "--key-regex", "(.),", text=TEXT, env=user.env)
+        wait_for("throttling", 10, lambda: user.metric("throttled_seconds_total") > 0)
+        subprocess.run([cluster, "kill", "3", "--dir", directory], check=True)
+        put.result()
+    numbers = [json.loads(line)["n"] for line in sluice("get", "wide").splitlines()]
+    in_order = [n for key in range(10) for n in range(key, len(LINES), 10)]
+    check("each key has its records in order", sorted(numbers, key=lambda n: n % 10) == in_order)
+    equal("the lost node", json.loads(user.console("activity", {})[1])["missing_nodes"], [3])
+    subprocess.run([cluster, "start", "3", "--dir", directory], check=True)
+
+
 if __name__ == "__main__":
     document = json.dumps({"Version": "2012-10-17", "Statement": POLICY})
     sluice("policy", "set", "team", "-", text=document)
-    for case in sys.argv[1:] or "librdkafka cli boto3 subscription connections jobs".split():
+    cases = "librdkafka cli boto3 subscription connections jobs failover"
+    for case in sys.argv[1:] or cases.split():
         globals()[f"test_{case}"]()
     finish("throttling")

@@ -314,6 +314,7 @@ static bool are_partitions_idle(const struct query_run *q, const struct query_pr
 }
 
 struct source_clock {
+    bool incomplete; /* a read has to be repeated */
     const struct query_run *run;
     uint64_t latest_ms; /* of the records that the source shards have processed */
 };
@@ -335,8 +336,9 @@ static void raise_source_clock(void *user, const Sluice__ApplicationInfo *info,
     struct sluice_fetched f;
     struct batch_header last;
     char ignored[ERR_MAX];
-    if (job_fetch(c->run->job, l->id->stream, l->id->shard, &o, &f, ignored) == 0 && f.len > 0 &&
-        batch_header_decode(&last, f.data, f.len, false, NULL) == 0) {
+    int code = job_fetch(c->run->job, l->id->stream, l->id->shard, &o, &f, ignored);
+    c->incomplete |= code == SLUICE_E_THROTTLED || code == SLUICE_E_TIMEOUT;
+    if (code == 0 && f.len > 0 && batch_header_decode(&last, f.data, f.len, false, NULL) == 0) {
         c->latest_ms = max_u64(c->latest_ms, last.time_ms);
     }
     free(f.data);
@@ -346,7 +348,7 @@ static void raise_source_clock(void *user, const Sluice__ApplicationInfo *info,
 static void complete_changelogs(struct query_run *q, struct stored_revision *s, char err[ERR_MAX])
 {
     struct source_clock clock = {.run = q};
-    if (query_application_visit(q->job, raise_source_clock, &clock, err)) {
+    if (query_application_visit(q->job, raise_source_clock, &clock, err) && !clock.incomplete) {
         enter_phase(&s->revision, QUERY_DRAINING, q->version);
         s->revision.lookup_ms = clock.latest_ms + 1;
         query_revision_save(q->job, s, NULL, err);
