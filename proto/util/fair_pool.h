@@ -35,7 +35,7 @@ struct fair_usage {
 
 /* Returns the capacity above the limit that only administrators can use. */
 uint64_t fair_reserve(uint64_t limit);
-/* Applies the rule to a pool whose use is counted elsewhere. Returns true if `n` more is admitted. */
+/* Applies the rule to a pool whose use is counted elsewhere. Returns true if it admits `n` more. */
 bool fair_usage_admits(const struct fair_usage *usage, const struct tenant *tenant, uint64_t n);
 
 /* What one user, or one account, holds of a pool. */
