@@ -21,9 +21,16 @@ static void *ssl_malloc(size_t n, const char *file, int line) { (void)file, (voi
 static void *ssl_realloc(void *p, size_t n, const char *file, int line) { (void)file, (void)line; return memory_lasting_again(p, n); }
 static void ssl_free(void *p, const char *file, int line) { (void)file, (void)line; memory_lasting_free(p); }
 
-void memory_begin_process(void)
+static void set_ssl_allocator(void)
 {
     sluice_assert(CRYPTO_set_mem_functions(ssl_malloc, ssl_realloc, ssl_free) == 1);
+}
+
+/* The allocator cannot change after its first use, which is in a constructor of libjose. */
+__attribute__((used, section(".preinit_array"))) static void (*preinit)(void) = set_ssl_allocator;
+
+void memory_begin_process(void)
+{
     gcm_vector_disable(); /* a seed must make the same allocations on every processor */
     /* What is made at the first use may not fail: it would not be tried again. */
     static const uint8_t once[CRYPT_KEY] = {1}, secret[CRYPT_KEY] = {2};
