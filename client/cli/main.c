@@ -59,7 +59,7 @@ const struct cli_command *const cli_commands[] = {
     &cli_provider_create, &cli_provider_update, &cli_provider_list, &cli_provider_describe,
     &cli_provider_delete,
     &cli_policy_set, &cli_policy_list, &cli_policy_show, &cli_policy_delete, &cli_policy_attach, &cli_policy_detach,
-    &cli_login_command, &cli_login_credentials, &cli_logout_command,
+    &cli_login_command, &cli_logout_command,
     &cli_audit_show, &cli_audit_verify,
     &cli_dev_command,
     &cli_cluster_status, &cli_cluster_check, &cli_cluster_rebalance, &cli_cluster_backup, &cli_cluster_restore,

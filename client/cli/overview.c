@@ -16,7 +16,9 @@ static const struct overview_row left_rows[] = {
     {"node", "Add, drain, remove nodes"},
     {"store", "Manage the object store"},
     {"health", "Check a node's readiness"},
-    {"logs", "Manage, read log groups"},
+    {"top", "Watch live activity"},
+    {"usage", "Report usage per stream"},
+    {"bench", "Run benchmarks"},
     {NULL, "Streams"},
     {"stream", "Manage streams"},
     {"shard", "Split and merge shards"},
@@ -29,33 +31,30 @@ static const struct overview_row left_rows[] = {
     {"tail", "Follow pushed records"},
     {"produce", "Write from a program"},
     {"consume", "Read in a consumer group"},
-    {"transform", "Transform exactly once"},
 };
 
 static const struct overview_row right_rows[] = {
     {NULL, "Processing"},
     {"sql", "Query streams with SQL"},
     {"query", "Manage continuous queries"},
+    {"transform", "Transform exactly once"},
     {"delivery", "Deliver to data stores"},
     {"function", "Manage functions"},
     {"mapping", "Feed streams to functions"},
     {"connection", "Store addresses, secrets"},
     {"dead-letter", "Replay failed records"},
+    {"logs", "Manage, read log groups"},
     {NULL, "Security"},
     {"login", "Sign in with a provider"},
     {"logout", "Delete the login"},
     {"user", "Manage users, access keys"},
-    {"quota", "Set quotas, and show who uses what"},
+    {"quota", "Set quotas, show their use"},
     {"role", "Manage and assume roles"},
-    {"provider", "Manage OpenID Connect providers for single sign-on"},
+    {"provider", "Manage single sign-on"},
     {"policy", "Manage access policies"},
     {"key", "Manage encryption keys"},
     {"cert", "Manage TLS certificates"},
     {"audit", "Read and verify audit logs"},
-    {NULL, "Measurement"},
-    {"top", "Watch live activity"},
-    {"usage", "Report usage per stream"},
-    {"bench", "Run benchmarks"},
 };
 
 /* Returns the number of characters printed. */
@@ -78,9 +77,7 @@ void cli_help_overview(FILE *to)
         }
         fputc('\n', to);
     }
-    fputs("Run 'sluice COMMAND --help' for a group's commands or a command's options.\n"
-          "Run 'sluice help --all' for all commands, global options and exit statuses.\n",
-          to);
+    fputs("For details, run 'sluice COMMAND --help' or 'sluice help --all'.\n", to);
 }
 
 bool cli_help_group(const char *noun, FILE *to)

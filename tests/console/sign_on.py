@@ -127,7 +127,7 @@ def test_browser_flow() -> None:
     expect("the role's permissions", start("user", "list"), 1, "analysts.*not authorized")
     expect("a key has precedence", start("user", "list", env=USER | dict(os.environ)), 0)
     expect("local SQL", start("sql", "SELECT count(*) + 41 FROM orders"), 0, "41")
-    other = "--endpoint", "127.0.0.1:1", "login", "credentials"
+    other = "--endpoint", "127.0.0.1:1", "login", "--credentials"
     expect("another cluster", start(*other), 1, "not signed in")
     shutil.copy(HERE / "../golden/cli_login.v1.txt", LOGINS / "golden")
     expect("the golden file", start(*other), 0, "ASIAGOLDEN.*=secret.*=Sluice1token")
@@ -136,7 +136,7 @@ def test_browser_flow() -> None:
 
 def test_credential_process() -> None:
     config = WORK / "config"
-    config.write_text(f"[default]\ncredential_process = {SLUICE} -o json login credentials\n")
+    config.write_text(f"[default]\ncredential_process = {SLUICE} -o json login --credentials\n")
     endpoint = os.environ["AWS_ENDPOINT_URL_KINESIS"]
     client = f"boto3.client('kinesis', 'us-east-1', endpoint_url='{endpoint}')"
     command = [sys.executable, "-c", f"import boto3; print({client}.list_streams())"]
@@ -225,7 +225,7 @@ def test_token_file() -> None:
     file.write_text(provider.token("carol") + "\n")
     expect("a token file", start("login", "--token-file", "token", cwd=WORK), 0, "team/carol")
     set_clock(stored()["expires_ms"] + 1000)
-    expect("an expired token", start("login", "credentials"), 1, "token.*expired")
+    expect("an expired token", start("login", "--credentials"), 1, "token.*expired")
     file.write_text(provider.token("carol"))
     expect("a replaced token", start("stream", "list"), 0, "clicks")
     expect("logout", start("logout"), 0, "Signed out")

@@ -148,7 +148,8 @@ class Checker:
         """Sends the request from another account. Names alone resolve in that account."""
         request, outsider = entry.build(self.world.victim), self.world.users["outsider"]
         if entry.own_account:
-            response = self.cell(entry, "outsider", outsider, request, ANY, ["foreign"])
+            own = [accounts.EVERYTHING_FOREIGN]
+            response = self.cell(entry, "outsider", outsider, request, ANY, own)
             if "victim" not in json.dumps(request):
                 self.check_not_served(entry, "outsider", response)
         else:

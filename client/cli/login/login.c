@@ -141,10 +141,33 @@ static int print_login(const struct cli *c, const struct login *l)
     return CLI_DONE;
 }
 
+static int print_credentials(struct cli *c)
+{
+    struct login l;
+    if (!login_find(c, &l)) {
+        return cli_error("not signed in to %s: run 'sluice login'", login_get_endpoints(c));
+    }
+    int status = CLI_FAILED;
+    if (login_renew(&l)) {
+        const Sluice__SessionCredentials s = {.access_key = login_get(&l, "access_key"),
+                                              .secret = login_get(&l, "secret"),
+                                              .token = login_get(&l, "token"),
+                                              .arn = login_get(&l, "arn"),
+                                              .expires_ms = login_get_time(&l, "expires_ms")};
+        status = cli_print_credentials(c, &s);
+    }
+    json_decref(l.fields);
+    return status;
+}
+
 static int run_login(struct cli *c)
 {
     const char *file = cli_value(c, "token-file"), *role = cli_value(c, "role");
     uint64_t port;
+    if (cli_flag(c, "credentials")) {
+        return c->n_given == 1 ? print_credentials(c)
+                               : cli_usage(c, "--credentials excludes the other options");
+    }
     if (!cli_number(c, "port", 0, 0, UINT16_MAX, &port)) {
         return CLI_USAGE;
     }
@@ -174,25 +197,6 @@ static int run_login(struct cli *c)
         close(lock);
     }
     str_free_secret(token);
-    json_decref(l.fields);
-    return status;
-}
-
-static int print_credentials(struct cli *c)
-{
-    struct login l;
-    if (!login_find(c, &l)) {
-        return cli_error("not signed in to %s: run 'sluice login'", login_get_endpoints(c));
-    }
-    int status = CLI_FAILED;
-    if (login_renew(&l)) {
-        const Sluice__SessionCredentials s = {.access_key = login_get(&l, "access_key"),
-                                              .secret = login_get(&l, "secret"),
-                                              .token = login_get(&l, "token"),
-                                              .arn = login_get(&l, "arn"),
-                                              .expires_ms = login_get_time(&l, "expires_ms")};
-        status = cli_print_credentials(c, &s);
-    }
     json_decref(l.fields);
     return status;
 }
@@ -230,16 +234,10 @@ const struct cli_command cli_login_command = {
                 {"provider", "URL", "issuer or ARN of the provider, if there are several"},
                 {"device", NULL, "sign in with a browser on another machine"},
                 {"token-file", "FILE", "use the token in this file instead of a browser"},
-                {"port", "N", "port of the redirect URI on 127.0.0.1 (default: any free port)"}},
+                {"port", "N", "port of the redirect URI on 127.0.0.1 (default: any free port)"},
+                {"credentials", NULL,
+                 "print the current login's credentials; with -o json, for credential_process"}},
     .run = run_login};
-
-const struct cli_command cli_login_credentials = {
-    .noun = "login",
-    .verb = "credentials",
-    .words = "",
-    .summary = "Print the login's temporary credentials. With -o json, the output suits AWS's "
-               "credential_process.",
-    .run = print_credentials};
 
 const struct cli_command cli_logout_command = {.noun = "logout",
                                                .words = "",
