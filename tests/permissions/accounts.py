@@ -1,8 +1,10 @@
 """Checks that a second account can use all of its own resources, and nothing of the cluster."""
 
+import dataclasses
+import functools
 import re
 
-from common import DENIED, OK
+from common import DENIED, INVALID, OK
 from entry import Entry, allow
 
 EVERYTHING_FOREIGN = "foreign *"  # as an owner: all kinds of markers of that tenant
@@ -21,10 +23,17 @@ def run_entry(checker, entry, needs):
     world = checker.world
     outsider = world.users["outsider"]
     changes_provider = re.search(r"iam:(?!Get|List)\w+OpenIDConnect", entry.needs)
-    if changes_provider or any(set(need.actions) <= CLUSTER_WIDE for need in needs):
-        checker.cell(entry, "second account", outsider, entry.build(world.foreign), {DENIED})
+    on_endpoint = entry.name.endswith("TACH endpoint")  # private endpoints are the cluster's
+    if changes_provider or on_endpoint or any(set(n.actions) <= CLUSTER_WIDE for n in needs):
+        request = entry.build(world.victim if entry.operation == "restore" else world.foreign)
+        expected = INVALID if on_endpoint else DENIED
+        checker.cell(entry, "second account", outsider, request, {expected})
         return
     tenant = world.foreign.derive(entry.fresh)
+    if "name" in getattr(entry.verdict, "keywords", {}):  # a list must have the account's resource
+        needs[0].arn(tenant)  # creates it
+        verdict = functools.partial(entry.verdict, name=world.foreign.name)
+        entry = dataclasses.replace(entry, verdict=verdict)
     if entry.prepare:
         entry.prepare(tenant)
     request = entry.build(tenant)
@@ -56,7 +65,7 @@ def run_connections(checker):
         store("holder", DENIED, "b2", address)
         store("holder", DENIED, "b", address, "UPDATE")
     for address in "teams/ab/../a", "teams//a", "./teams/a", "teams/a/", "/teams/a", ".", "":
-        store("holder", "INVALID", "b2", address)
+        store("holder", INVALID, "b2", address)
     store("everything", DENIED, "c", "teams/ab/c")  # the holder could replace its files
     store("outsider", OK, "a", "teams/a")  # below another account's directory
     world.grant([own, allow("sluice:UseConnection", "*")])

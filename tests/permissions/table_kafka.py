@@ -30,15 +30,18 @@ NO_TRANSACTIONS = "TRANSACTIONAL_ID_AUTHORIZATION_FAILED"
 Builder = Callable[[Tenant], Message]
 
 
-def lists(field: str, name: str = "victim") -> Callable[[Response], str]:
+def list_verdict(response: Response, field: str, name: str) -> str:
+    if response.outcome != OK:
+        return response.outcome
+    body = response.body
+    if field == "group_id":  # the outsider has joined a group of the same name in their account
+        body = {"groups": [group for group in body["groups"] if not group["protocol_type"]]}
+    return OK if name in find_values(body, field) else DENIED
+
+
+def lists(field: str) -> Callable[[Response], str]:
     """Returns the verdict for a list, which omits what the caller may not see."""
-
-    def verdict(response: Response) -> str:
-        if response.outcome != OK:
-            return response.outcome
-        return OK if name in find_values(response.body, field) else DENIED
-
-    return verdict
+    return functools.partial(list_verdict, field=field, name="victim")
 
 
 def produce(t: Tenant) -> Message:
