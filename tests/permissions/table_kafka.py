@@ -35,7 +35,8 @@ def list_verdict(response: Response, field: str, name: str) -> str:
         return response.outcome
     body = response.body
     if field == "group_id":  # the outsider has joined a group of the same name in their account
-        body = {"groups": [group for group in body["groups"] if not group["protocol_type"]]}
+        groups = zip(find_values(body, field), find_values(body, "protocol_type"), strict=True)
+        return OK if (name, "") in groups else DENIED
     return OK if name in find_values(body, field) else DENIED
 
 
