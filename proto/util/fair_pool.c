@@ -35,8 +35,13 @@ bool fair_usage_admits(const struct fair_usage *usage, const struct tenant *tena
     if (n <= subtract_or_zero(user_max, usage->user)) {
         return true;
     }
-    if (usage->account == 0 ? usage->total < limit
-                            : usage->user == 0 && usage->account < account_max) {
+    /* A heavy colleague can be above the account's share, because that shrinks as other accounts
+     * grow. That must not exclude the account's other users while the pool has capacity. */
+    bool has_heavy_colleague = usage->account > account_max && usage->total < limit - limit / 32 &&
+                               usage->account < limit - limit / 16;
+    if (usage->account == 0
+            ? usage->total < limit
+            : usage->user == 0 && (usage->account < account_max || has_heavy_colleague)) {
         return true;
     }
     const uint64_t reserve = fair_reserve(limit);

@@ -68,6 +68,18 @@ static void one_user_never_excludes_another(void **state)
     }
 }
 
+static void a_heavy_colleague_and_another_account_exclude_nobody(void **state)
+{
+    (void)state;
+    struct fair_pool pool;
+    fair_pool_init(&pool, NULL, "p", 640);
+    assert_int_equal(fill(&pool, &ann), 490);
+    assert_int_equal(fill(&pool, &eve), 114); /* the first account's share is now 460 */
+    assert_int_equal(fill(&pool, &bob), 1);
+    assert_int_equal(fill(&pool, &ann), 0);
+    fair_pool_deinit(&pool);
+}
+
 static void competing_users_converge(void **state)
 {
     (void)state;
@@ -173,6 +185,7 @@ int main(void)
         cmocka_unit_test(each_user_and_account_leaves_an_eighth),
         cmocka_unit_test(a_first_item_may_have_any_size),
         cmocka_unit_test(one_user_never_excludes_another),
+        cmocka_unit_test(a_heavy_colleague_and_another_account_exclude_nobody),
         cmocka_unit_test(competing_users_converge),
         cmocka_unit_test(random_use_agrees_with_a_list_of_items),
         cmocka_unit_test(totals_sum_pools_and_users_by_name),
