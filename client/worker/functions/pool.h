@@ -1,8 +1,8 @@
 /* pool.h: the warm processes of all functions, and the callers that wait for one.
  *
  * Each process counts with its full memory and /tmp limits against one budget. A caller gets an
- * idle process, starts a new one, or waits; callers are served in FIFO order within the share of the
- * function's user. When the budget is exhausted, idle processes of other functions are evicted,
+ * idle process, starts a new one, or waits; callers are served in FIFO order within the share of
+ * the function's user. When the budget is exhausted, idle processes of other functions are evicted,
  * longest idle first. */
 #ifndef SLUICE_FUNCTION_POOL_H
 #define SLUICE_FUNCTION_POOL_H

@@ -30,6 +30,21 @@ static bool reserve_waiting(struct query_budget *b, uint64_t kib)
     return true;
 }
 
+/* A running query does not fail for the sake of users who have nothing on this worker. */
+static bool grow_if_only_user(struct query_budget *b, uint64_t kib)
+{
+    const struct fair_usage usage = atomic_pool_usage(&b->memory.all->pool, b->memory.tenant);
+    if (b->memory.tenant.user == 0 || usage.user < usage.total) {
+        return false;
+    }
+    memory_force_reserve(&b->memory, kib);
+    if (b->memory.all->pool.used > usage.limit) {
+        memory_release(&b->memory, kib);
+        return false;
+    }
+    return true;
+}
+
 bool query_budget_reserve_base(struct query_budget *b, char err[ERR_MAX])
 {
     return reserve_waiting(b, QUERY_BASE_KIB) ||
@@ -53,7 +68,8 @@ bool query_budget_follow(struct query_budget *b, uint64_t *extra_kib, uint64_t b
         /* One spare step remains, which an engine at the edge of a step would need again. */
         needed = bytes > 0 ? min_u64(needed + STEP_KIB, *extra_kib) : 0;
         memory_release(&b->memory, *extra_kib - needed);
-    } else if (!reserve_waiting(b, needed - *extra_kib)) {
+    } else if (!grow_if_only_user(b, needed - *extra_kib) &&
+               !reserve_waiting(b, needed - *extra_kib)) {
         return err_fail(err,
                         "its engine has grown to %llu MiB, and this worker's %zu MiB for all "
                         "engines are exhausted%s: raise query-memory, add a worker, or limit the "

@@ -98,6 +98,20 @@ static void test_query_memory(void **state)
     assert_true(query_budget_follow(&ann, &extra_kib, 100 << 20, err));
 }
 
+static void test_only_user_grows_to_the_whole_query_memory(void **state)
+{
+    (void)state;
+    char err[ERR_MAX];
+    struct worker_memory all = {.pool.limit = 1 << 20};
+    struct query_budget bob = {{&all, key_of("bob")}, 0}, ann = {{&all, key_of("ann")}, 0};
+    uint64_t extra_kib = 0;
+    assert_true(query_budget_reserve_base(&bob, err));
+    assert_true(query_budget_follow(&bob, &extra_kib, 900 << 20, err));
+    assert_false(query_budget_follow(&bob, &extra_kib, 1100 << 20, err));
+    assert_true(query_budget_reserve_base(&ann, err));
+    assert_false(query_budget_follow(&bob, &extra_kib, 920 << 20, err));
+}
+
 static void test_function_processes(void **state)
 {
     (void)state;
@@ -195,8 +209,12 @@ static void test_slots_in_turn(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_hanging_tasks),    cmocka_unit_test(test_buffer_memory),
-        cmocka_unit_test(test_query_memory),     cmocka_unit_test(test_function_processes),
-        cmocka_unit_test(test_tasks_from_nodes), cmocka_unit_test(test_slots_in_turn)};
+        cmocka_unit_test(test_hanging_tasks),
+        cmocka_unit_test(test_buffer_memory),
+        cmocka_unit_test(test_query_memory),
+        cmocka_unit_test(test_only_user_grows_to_the_whole_query_memory),
+        cmocka_unit_test(test_function_processes),
+        cmocka_unit_test(test_tasks_from_nodes),
+        cmocka_unit_test(test_slots_in_turn)};
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
