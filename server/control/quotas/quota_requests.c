@@ -188,6 +188,12 @@ static Sluice__QuotaInfo *describe_row(struct quota_row_message *m, const struct
 
 void quotas_serve_list(struct call *call)
 {
+    Sluice__QuotaList *m = sluice__quota_list__unpack(unpack_memory(), call->len, call->message);
+    if (m == NULL) {
+        call_error(call, SLUICE_E_PROTOCOL, NULL);
+        return;
+    }
+    sluice__quota_list__free_unpacked(m, NULL);
     const struct cluster_map *map = call->c->map;
     const struct quota_subject self = {QUOTA_OF_USER, call->caller.account, call->caller.user};
     struct quota_table t =
