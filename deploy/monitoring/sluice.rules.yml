@@ -143,6 +143,20 @@ groups:
         annotations:
           summary: "Producers are exceeding the shards' write limits."
           description: "Add shards, or disable the stream's limits."
+      - alert: SluicePoolRefusing
+        expr: rate(sluice_pool_refusals_total[5m]) > 0
+        for: 30m
+        labels: {severity: warning}
+        annotations:
+          summary: "A shared pool keeps refusing or delaying its heaviest user."
+          description: "Run 'sluice quota usage' to find that user. Set a quota, or add capacity."
+      - alert: SluiceQuotaNearlyUsed
+        expr: sluice_quota_used > 0.9 * sluice_quota_limit
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "A user or account is near its quota of shards or stored bytes."
+          description: "Run 'sluice quota usage'. Delete or trim streams, or raise the quota."
       - alert: SluiceHotKey
         expr: sluice_stream_hot_keys > 0
         for: 30m
@@ -311,6 +325,13 @@ groups:
         annotations:
           summary: "The node is rejecting cluster changes because it cannot write its audit log."
           description: "Check the node's disk."
+      - alert: SluiceIdentityProviderFailing
+        expr: sluice_oidc_providers_failing > 0
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "The node cannot fetch an identity provider's keys."
+          description: "The node's log has the reason."
       - alert: SluiceCertificateExpires
         expr: sluice_tls_certificate_left_seconds < 14 * 86400
         for: 1h
