@@ -71,14 +71,9 @@ struct lane {
     struct env_listener listener;
     bool listening;
     LIST_HEAD(, connection) connections;
-    TAILQ_HEAD(, connection) silent; /* those that have not said HELLO, the oldest first */
     uint64_t connections_made;
     uint64_t rights_map, rights_ms;  /* connections_access(): when the rights of connections were looked at last, and by which map */
-    unsigned n_connections, n_connections_max, n_accept_max; /* now; of clients; of all, with nodes and those that have not said HELLO */
-    uint64_t bytes_held, bytes_max; /* payloads of requests of this lane's connections; the bound */
-    bool reads_paused;              /* bytes_held reached the bound: no connection is read */
-    uint64_t bytes_receiving;       /* payloads of clients that are not whole yet; bytes_max bounds them too */
-    unsigned n_parked;              /* connections that wait for room there */
+    unsigned n_connections, n_accept_max; /* native and Kafka, with nodes and handshakes */
     struct fetch_room fetch_room;   /* answers to fetches of this lane's shards, until they are written */
     struct env_task fetch_task;     /* at the end of the turn: those that waited for room and have it now */
     bool fetch_next_turn;           /* enough of them for this turn */
@@ -89,7 +84,6 @@ struct lane {
     struct meters meters;           /* for the history of metrics */
     struct kinesis *kinesis;        /* while its port is served; NULL: none */
     struct kafka_front *kafka;      /* server/kafka/front.h; NULL: the port is not served */
-    unsigned n_kafka_clients;       /* authenticated; n_connections includes all of Kafka's */
     struct front_pool *front_pool;   /* the connections of all fronts (server/front/), or NULL */
     struct front_scope *front_scope; /* the fronts' clients that end with the lane, or NULL */
     struct work_queue *work;        /* lane 0: what waits for workers (server/work/work.h). NULL: nothing ever did */
