@@ -46,7 +46,7 @@ static void start_mirror(void)
 {
     stop_mirror(NULL);
     scene = scene_open();
-    scene->memory.max = scene->delivery.buffer_bytes = 128 << 20;
+    scene->memory.all->pool.limit = scene->delivery.buffer_bytes = 128 << 20;
     scene->delivery.formats = delivery.formats;
     scene->delivery.to = (struct delivery_target){
         &sink_postgres, open_test_sink(&sink_postgres, &delivery, &connection)};

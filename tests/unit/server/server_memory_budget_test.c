@@ -69,8 +69,9 @@ static void a_large_machine_keeps_the_released_limits(void **state)
         struct lane l = {.node = &node};
         assert_int_equal(lane_log_limit(&l), 512 * MIB);
         assert_int_equal(lane_request_limit(&l), 256 * MIB);
-        assert_int_equal(node_memory_http_limit(&m), 256 * MIB);
-        assert_int_equal(node_memory_put_limit(&m), 128 * MIB);
+        node_memory_init_pools(&m);
+        assert_int_equal(m.aws_memory.limit, 256 * MIB);
+        assert_int_equal(m.aws_puts.limit, 128 * MIB);
         assert_int_equal(lane_memory(&l, MEMORY_CACHE), 128 * MIB);
         assert_int_equal(lane_memory(&l, MEMORY_FETCHES), 128 * MIB);
         assert_int_equal(lane_memory(&l, MEMORY_COMPACTION), 64 * MIB);
