@@ -207,7 +207,8 @@ NEIGHBORS: dict[str, tuple[int, Callable[[int], None], str]] = {
     ),
     "leaked-connections": (3, leak_connections, "kafka_connections"),
     "control-plane": (24, flood_control_plane, "audit_events_total"),
-    "unthrottled": (1, lambda _: put_native(bob, "unlimited"), "put_bytes_total"),
+    "unthrottled-native": (1, lambda _: put_native(bob, "unlimited"), "put_bytes_total"),
+    "unthrottled-kafka": (20, lambda _: put_kafka(bob, "unlimited"), "put_bytes_total"),
 }
 
 
