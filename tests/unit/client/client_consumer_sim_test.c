@@ -198,7 +198,8 @@ static bool all_processed(const struct consumer_sim *g)
 static void await_all(struct consumer_sim *g)
 {
     g->puts = false;
-    for (unsigned i = 0; i < 1200 && !all_processed(g); i++) {
+    /* A consumer can receive a record before its producer receives the acknowledgment. */
+    for (unsigned i = 0; i < 1200 && !(all_processed(g) && g->acked == g->submitted); i++) {
         run_ms(g->w, 100);
     }
     CHECK(all_processed(g) && g->acked == g->submitted);
