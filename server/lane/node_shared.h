@@ -38,9 +38,9 @@ struct node_shared {
     struct tls_context *tls;
     /* TLS context of all lanes' Kinesis endpoints; NULL for plaintext */
     struct tls_context *kinesis_tls;
-    struct audit *audit;        /* the audit log; NULL if none is kept */
-    struct node_memory *memory; /* server/lane/node_memory.h */
-    struct stall_board *stalls; /* the lanes' progress, in atomic fields (stall.h) */
+    struct audit *audit;           /* the audit log; NULL if none is kept */
+    struct node_memory *memory;    /* server/lane/node_memory.h */
+    struct stall_board *stalls;    /* the lanes' progress, in atomic fields (stall.h) */
     struct traffic_board *traffic; /* users' counters and quotas, with its own lock (traffic.h) */
 };
 

@@ -27,7 +27,7 @@ enum restore_stage {
     RESTORE_DELIVERIES,
     RESTORE_OTHER_JOBS,
     RESTORE_QUOTAS, /* last: the streams may exceed a quota that was lowered */
-    RESTORE_NEVER /* the old cluster's own key, and jobs that were being deleted */
+    RESTORE_NEVER   /* the old cluster's own key, and jobs that were being deleted */
 };
 
 struct restore_step {
