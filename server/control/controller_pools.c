@@ -21,9 +21,24 @@ enum {
     X(read_time, "controller_read_microseconds", READ_US_PER_TICK) \
     X(steps, "controller_steps", 0) \
     X(session_policies, "session_policy_bytes", SESSION_POLICIES_MEMORY) \
+    HISTORY_POOLS(X)
+#define HISTORY_POOLS(X) \
     X(history_series, "metric_history_series", HISTORY_SERIES_MAX) \
     X(history_bytes, "metric_history_bytes", HISTORY_BYTES_MAX) \
     X(usage_bytes, "usage_ledger_bytes", USAGE_BYTES_MAX)
+
+bool controller_pool_is_replicated(const char *name)
+{
+#define X(field, label, limit) label,
+    static const char *const labels[] = {STATE_POOLS(X) HISTORY_POOLS(X)};
+#undef X
+    for (size_t i = 0; i < ARRAY_LEN(labels); i++) {
+        if (strcmp(name, labels[i]) == 0) {
+            return true;
+        }
+    }
+    return false;
+}
 
 void controller_pools_open(struct controller *c)
 {

@@ -24,6 +24,8 @@ struct controller_pools {
 void controller_pools_open(struct controller *c);
 void controller_pools_close(struct controller *c);
 void controller_pools_tick(struct controller *c);
+/* Returns true for a pool of the replicated state, which every node reports in full. */
+bool controller_pool_is_replicated(const char *name);
 
 /* Adds a new call to the controller's list, in which users take turns. Returns false with
  * call->reason if it must be refused. It is counted in `calls` in either case. */

@@ -7,6 +7,7 @@
 #include "proto/util/pool_totals.h"
 #include "server/access/quotas.h"
 #include "server/control/controller.h"
+#include "server/control/controller_pools.h"
 #include "server/lane/lane_pools.h"
 #include "server/lane/node_memory.h"
 #include "server/lane/traffic.h"
@@ -184,15 +185,16 @@ static bool names_fit(const char *account, const char *user)
 static void add_peer_pool(struct activity_gather *g, const Sluice__PoolActivity *m)
 {
     struct fair_pool part;
-    fair_pool_init(&part, NULL, m->name, m->limit);
-    for (size_t i = 0; i < m->n_holders; i++) {
+    const bool adds_use = !controller_pool_is_replicated(m->name);
+    fair_pool_init(&part, NULL, m->name, adds_use ? m->limit : 0);
+    for (size_t i = 0; adds_use && i < m->n_holders; i++) {
         const Sluice__PoolHolder *h = m->holders[i];
         if (h->user[0] != '\0' && names_fit(h->account, h->user)) {
             fair_pool_take(&part, &(struct tenant){.account = h->account, .user = h->user},
                            h->held);
         }
     }
-    part.used = m->used;
+    part.used = adds_use ? m->used : 0;
     part.refusals = m->refusals;
     pool_totals_add(&g->pools, &part);
     fair_pool_deinit(&part);

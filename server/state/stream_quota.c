@@ -75,19 +75,32 @@ uint64_t stream_quota_shards(const struct map_stream *s)
     return reshard_open_count(s) + max_u64(splits, count_wanted_partitions(s));
 }
 
-static uint64_t count_available(const struct controller_machine *m, struct quota_subject who,
+/* The sorted streams of either a machine or a map, and their quotas. */
+struct quota_view {
+    const struct access_state *access;
+    unsigned n_streams;
+    struct map_stream *const *of_machine;
+    const struct map_stream *of_map;
+};
+
+static const struct map_stream *get_stream(const struct quota_view *v, unsigned i)
+{
+    return v->of_machine != NULL ? v->of_machine[i] : &v->of_map[i];
+}
+
+static uint64_t count_available(const struct quota_view *v, struct quota_subject who,
                                 uint64_t wanted, char err[ERR_MAX])
 {
-    uint64_t limit = quota_state_effective(m->access, who).of[QUOTA_SHARDS], used = 0;
+    uint64_t limit = quota_state_effective(v->access, who).of[QUOTA_SHARDS], used = 0;
     if (limit == 0) {
         return UINT64_MAX;
     }
     bool of_user = who.scope == QUOTA_OF_USER;
     unsigned i =
-        LOWER_BOUND(k, m->n_streams, map_stream_compare(m->streams[k], who.account, "") < 0);
-    for (; i < m->n_streams && strcmp(m->streams[i]->account, who.account) == 0; i++) {
-        if (!of_user || strcmp(m->streams[i]->creator, who.user) == 0) {
-            used += stream_quota_shards(m->streams[i]);
+        LOWER_BOUND(k, v->n_streams, map_stream_compare(get_stream(v, k), who.account, "") < 0);
+    for (; i < v->n_streams && strcmp(get_stream(v, i)->account, who.account) == 0; i++) {
+        if (!of_user || strcmp(get_stream(v, i)->creator, who.user) == 0) {
+            used += stream_quota_shards(get_stream(v, i));
         }
     }
     uint64_t available = limit - min_u64(used, limit);
@@ -101,13 +114,27 @@ static uint64_t count_available(const struct controller_machine *m, struct quota
     return available;
 }
 
-uint64_t shard_quota_available(const struct controller_machine *m, const char *account,
-                               const char *creator, uint64_t wanted, char err[ERR_MAX])
+static uint64_t count_available_to_both(const struct quota_view *v, const char *account,
+                                        const char *creator, uint64_t wanted, char err[ERR_MAX])
 {
     const struct quota_subject user = {QUOTA_OF_USER, account, creator};
     const struct quota_subject all = {QUOTA_OF_ACCOUNT, account, ""};
-    uint64_t n = creator[0] != '\0' ? count_available(m, user, wanted, err) : UINT64_MAX;
-    return min_u64(n, count_available(m, all, wanted, err));
+    uint64_t n = creator[0] != '\0' ? count_available(v, user, wanted, err) : UINT64_MAX;
+    return min_u64(n, count_available(v, all, wanted, err));
+}
+
+uint64_t shard_quota_available(const struct controller_machine *m, const char *account,
+                               const char *creator, uint64_t wanted, char err[ERR_MAX])
+{
+    const struct quota_view v = {m->access, m->n_streams, .of_machine = m->streams};
+    return count_available_to_both(&v, account, creator, wanted, err);
+}
+
+bool shard_quota_fits(const struct cluster_map *map, const char *account, const char *creator,
+                      uint64_t wanted, char err[ERR_MAX])
+{
+    const struct quota_view v = {map->access, map->n_streams, .of_map = map->streams};
+    return count_available_to_both(&v, account, creator, wanted, err) >= wanted;
 }
 
 static bool admits(const struct controller_machine *m, const char *account, const char *creator,

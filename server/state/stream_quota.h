@@ -30,6 +30,9 @@ bool stream_quota_guards_puts(const struct map_stream *s);
  * Fills `err` if that is less than `wanted`. */
 uint64_t shard_quota_available(const struct controller_machine *m, const char *account,
                                const char *creator, uint64_t wanted, char err[ERR_MAX]);
+/* Predicts from a map whether `wanted` more shards are admitted. Fills `err` if not. */
+bool shard_quota_fits(const struct cluster_map *map, const char *account, const char *creator,
+                      uint64_t wanted, char err[ERR_MAX]);
 /* Returns false and fills `err` if the entry would add shards above a quota. */
 bool shard_quota_admits(const struct controller_machine *m, const struct controller_entry *e,
                         char err[ERR_MAX]);

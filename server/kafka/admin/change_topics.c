@@ -4,6 +4,7 @@
 #include "server/kafka/connection.h"
 #include "server/kafka/handlers.h"
 #include "server/state/controller_machine.h"
+#include "server/state/stream_quota.h"
 #include "sluice.pb-c.h"
 
 /* ---- DeleteTopics ---- */
@@ -110,7 +111,13 @@ static void grow_resolved_topic(struct admin_item *item)
         return;
     }
     char err[ERR_MAX];
-    int16_t error = check_growth(call->lane->map, item->topic.stream, t, err);
+    const struct cluster_map *map = call->lane->map;
+    const struct map_stream *s = item->topic.stream;
+    int16_t error = check_growth(map, s, t, err);
+    if (error == 0 && request->validate_only &&
+        !shard_quota_fits(map, s->account, s->creator, m.target - s->n_partitions, err)) {
+        error = KAFKA_E_POLICY_VIOLATION;
+    }
     if (error != 0) {
         admin_item_finish(item, error, err);
     } else if (request->validate_only) {

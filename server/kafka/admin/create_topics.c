@@ -6,6 +6,7 @@
 #include "server/kafka/admin/topic_settings.h"
 #include "server/kafka/handlers.h"
 #include "server/state/controller_machine.h"
+#include "server/state/stream_quota.h"
 
 enum { USE_DEFAULT = -1, FIRST_VERSION_WITH_SETTINGS = 5 };
 
@@ -130,6 +131,12 @@ static bool prepare_topic(struct admin_item *item,
     }
     if (error == 0) {
         error = plan_topic(call->lane, &counted, topic, err);
+    }
+    if (error == 0 && validate_only &&
+        !shard_quota_fits(call->lane->map, call->account,
+                          call->caller->kind == CALLER_USER ? call->caller->user : "",
+                          topic->message.shards, err)) {
+        error = KAFKA_E_POLICY_VIOLATION;
     }
     /* Programs such as Connect accept an existing topic that they could not have created. */
     if ((error != 0 || validate_only) &&

@@ -14,6 +14,7 @@
 #include "server/kafka/shard_error.h"
 #include "server/shard/shard.h"
 #include "server/state/map_partitions.h"
+#include "server/state/stream_quota.h"
 #include "sluice.pb-c.h"
 
 enum {
@@ -300,6 +301,18 @@ static const struct map_shard *locate_shard(struct kafka_write *write)
     return shard;
 }
 
+static const char *explain_missing_shard(const struct kafka_write *write)
+{
+    const struct cluster_map *map = write->call->lane->map;
+    const struct map_stream *s = cluster_map_stream_by_id(map, write->stream_id);
+    const struct map_partition *p = s != NULL ? map_partition(s, write->response->index) : NULL;
+    char err[ERR_MAX];
+    return p != NULL && map_partition_is_idle(p) && !p->wanted &&
+                   !shard_quota_fits(map, s->account, s->creator, 1, err)
+               ? "the partition needs a new shard, but the shard quota is reached"
+               : "the partition has no open shard yet";
+}
+
 /* Returns true if the write may be sent while earlier ones are in flight. */
 static bool may_pipeline(const struct kafka_write *write, const struct kafka_producer *producer)
 {
@@ -340,7 +353,7 @@ static bool try_write(struct kafka_writer *w, struct kafka_write *write)
     if (kafka_producer_is_blocked(producer, &write->batch)) {
         refuse_for_now(write, AFTER_FAILURE);
     } else if (shard == NULL) {
-        refuse_for_now(write, "the partition has no open shard yet");
+        refuse_for_now(write, explain_missing_shard(write));
         write->attempt.code = SLUICE_E_NOT_READY;
     } else if (!gate_admit(gate_of(write), &w->waiter, write->call->caller, 1,
                            w->in_flight_bytes)) {

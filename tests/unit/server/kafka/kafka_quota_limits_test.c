@@ -95,10 +95,29 @@ STORY(every_request_for_shards_is_limited)
         struct test_batch b = numbered(0, 1);
         b.partition = partition;
         b.timeout_ms = 4000;
-        refused += produce(c, b)->error_code != 0;
+        const struct kafka_produce_response_partition *p = produce(c, b);
+        CHECK(p->error_code == 0 || strstr(p->error_message, "shard quota") != NULL);
+        refused += p->error_code != 0;
     }
     CHECK(refused == 1 && find_stream(w, "s")->n_open == 2);
     CHECK(delete_topic(c, "s", NULL) == 0 && create_topic(c, "t", 1) == 0);
+}
+
+STORY(validation_checks_the_quota)
+{
+    struct kafka_client *c = open_topic(w, 1);
+    limit_account(w, QUOTA_SHARDS, 3);
+    for (int32_t added = 2; added <= 3; added++) {
+        const int expected = added == 2 ? 0 : REFUSED;
+        struct kafka_create_topics_request *creation = creation_of(c, "t", added);
+        creation->validate_only = true;
+        CHECK(creation_error(c, creation) == expected);
+        struct kafka_create_partitions_request growth = {.validate_only = true};
+        KAFKA_ARRAY(c, &growth, topics, 1)->name = "s";
+        growth.topics->count = 1 + added;
+        const struct kafka_create_partitions_response *r = KAFKA_CALL(c, 3, &growth);
+        CHECK(r->results->error_code == expected);
+    }
 }
 
 STORY(scaling_stops_at_the_quota)
@@ -222,6 +241,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(concurrent_creations_cannot_exceed_a_quota),
         cmocka_unit_test(every_request_for_shards_is_limited),
+        cmocka_unit_test(validation_checks_the_quota),
         cmocka_unit_test(scaling_stops_at_the_quota),
         cmocka_unit_test(a_full_account_keeps_its_records_through_failovers),
         cmocka_unit_test(a_quota_belongs_to_its_user),
