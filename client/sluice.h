@@ -55,7 +55,7 @@ struct sluice_client_options {
     unsigned silence_ms;         /* a node that says nothing for so long while requests wait is taken for dead; 0: 1500 */
     unsigned call_timeout_ms;    /* a control request with all its retries; 0: 30000 */
     /* A connection could not be made or broke: the first time per node, and again after it had been there. address "": sluice_client_open() fails, for that reason. May be NULL; must not call
-     * the client. */
+     * the client. Also called each minute while a producer without a timeout waits for space. */
     void (*trouble)(void *user, const char *address, const char *why);
     void *user;
     /* For workers: the job that this client acts for, as "delivery/logs", and whose it is (NULL: the node's own account). Requests are decided by the rights of the job's owner. It needs the right

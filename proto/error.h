@@ -27,7 +27,7 @@ extern "C" {
       "reduce the rate, add shards, or raise the stream's limits or the quota") \
     X(BUSY, 7, REJECTED, SAME, "too many requests are in flight", \
       "reduce the number of requests in flight") \
-    X(NO_SPACE, 8, REJECTED, SAME, "the node refuses writes because its disk is nearly full", "free disk space on the node or lower the retention") \
+    X(NO_SPACE, 8, REJECTED, SAME, "a disk or a storage quota is full", "free space, lower the retention or raise the quota") \
     X(CLOSED, 9, REJECTED, NEVER, "the shard is closed for writes", "describe the stream again and write to the shard's children") \
     X(WRONG_SHARD, 10, REJECTED, NEVER, "a record's hash key is outside the shard's range", \
       "describe the stream again and write to the shard that owns the key") \

@@ -155,6 +155,11 @@ struct sluice_producer {
     int error;
     char error_text[SLUICE_MESSAGE_MAX]; /* of `error`; without one, why the last put was refused */
     struct sluice_producer_stats stats;
+    int limit_code; /* of the last THROTTLED or NO_SPACE reply */
+    char limit_text[SLUICE_MESSAGE_MAX];
+    uint64_t next_warning_ns;
+    bool (*may_wait)(void *user); /* see producer_wait_while_throttled(); may be NULL */
+    uint64_t timeouts_from_ns;    /* older batches time out as if they were created then */
 };
 
 /* producer.c */
@@ -201,6 +206,8 @@ void queue_leave_line(struct queue *q);
 void node_next_in_line(struct node *via);
 /* The batch's share of the shard's limit: 0 if it may go now, which counts it; else when to ask again. */
 uint64_t queue_pace_ms(struct queue *q, struct out_batch *b);
+/* Records a THROTTLED or NO_SPACE reply. */
+void queue_note_limit(struct queue *q, const struct answer *a);
 
 /* producer_queue.c */
 struct queue *queue_new(struct sluice_producer *p, uint32_t shard);

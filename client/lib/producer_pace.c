@@ -1,5 +1,8 @@
 /* producer_pace.c: a producer's batch sizing and rate limiting. */
+#include <stdio.h>
+
 #include "client/lib/producer_impl.h"
+#include "client/lib/producer_limits.h"
 
 enum {
     /* target round trip of a batch; it must complete before the node is considered unresponsive */
@@ -7,6 +10,7 @@ enum {
     PUTS_MAX = 128, /* limit on puts in flight to a busy lane */
     /* longest wait for a busy lane, because the puts in flight may be stuck */
     LANE_WAIT_MAX_MS = 1000,
+    WARN_REPEAT_MS = 60000,
     BATCH_CAPACITY_MIN = 205 << 10,
     /* initial record limit of a batch: one second's worth at Kinesis's shard limit */
     RECORDS_MIN = 1000
@@ -99,4 +103,39 @@ uint64_t queue_pace_ms(struct queue *q, struct out_batch *b)
     uint64_t records = b->count * 100 * second / SHARD_RECORDS;
     q->paced_ns = paced_until + max_u64(bytes, records) / percent;
     return 0;
+}
+
+int producer_get_last_limit(const struct sluice_producer *p, const char **message)
+{
+    *message = p->limit_text;
+    return p->limit_code;
+}
+
+void producer_wait_while_throttled(struct sluice_producer *p, bool (*may_wait)(void *user))
+{
+    p->may_wait = may_wait;
+}
+
+void queue_note_limit(struct queue *q, const struct answer *a)
+{
+    struct sluice_producer *p = q->p;
+    const struct sluice_client_options *o = &p->client->options;
+    const uint64_t now = env_now_ns(p->client->env);
+    if (a->code == SLUICE_E_THROTTLED && p->may_wait != NULL && p->may_wait(p->options.user)) {
+        p->timeouts_from_ns = now;
+    }
+    if (a->message[0] == '\0') {
+        return;
+    }
+    p->limit_code = a->code;
+    snprintf(p->limit_text, sizeof p->limit_text, "%s", a->message);
+    /* Without a timeout, no result would ever report the reason. */
+    if (a->code == SLUICE_E_NO_SPACE && p->options.delivery_timeout_ms == UINT64_MAX &&
+        o->trouble != NULL && q->node != NULL && now >= p->next_warning_ns) {
+        char text[SLUICE_MESSAGE_MAX + 300];
+        snprintf(text, sizeof text, "stream %.249s is not accepting records: %s", p->stream->name,
+                 p->limit_text);
+        p->next_warning_ns = now + WARN_REPEAT_MS * 1000000ull;
+        o->trouble(o->user, q->node->address, text);
+    }
 }

@@ -6,6 +6,7 @@
  * with its old number after a pause, alone (probing), and everything behind it follows in order; the node drops what it has
  * already, so the order holds and nothing is doubled. An answer "gap" to a later batch is only the echo of the head's
  * failure. A head that cannot succeed is completed with its error, and what stands behind it goes on in a new epoch. */
+#include <stdio.h>
 #include <stdlib.h>
 
 #include "client/lib/producer_impl.h"
@@ -247,7 +248,8 @@ void queue_pump(struct queue *q)
 static bool too_late(const struct queue *q, const struct out_batch *b, uint64_t now)
 {
     uint64_t limit_ms = q->p->options.delivery_timeout_ms;
-    return limit_ms < UINT64_MAX / 1000000u && now - b->created_ns >= limit_ms * 1000000u;
+    return limit_ms < UINT64_MAX / 1000000u &&
+           now - max_u64(b->created_ns, q->p->timeouts_from_ns) >= limit_ms * 1000000u;
 }
 
 static void head_again(struct queue *q, const struct answer *a)
@@ -309,6 +311,7 @@ static void head_failed(struct queue *q, const struct answer *a)
         return;
     case SLUICE_E_THROTTLED:
     case SLUICE_E_NO_SPACE:
+        queue_note_limit(q, a);
         p->stats.throttled += a->code == SLUICE_E_THROTTLED;
         b->throttled += a->code == SLUICE_E_THROTTLED;
         /* One that may have been taken is sent again all the same: only so does it get a sure outcome. */
@@ -484,7 +487,12 @@ void queue_check(struct queue *q, uint64_t now)
         bool unknown = b->maybe || (b->state == BATCH_SENT && b->request.written);
         int code = unknown ? SLUICE_E_TIMEOUT : b->code != 0 ? b->code : SLUICE_E_NO_CONNECTION;
         char why[SLUICE_MESSAGE_MAX] = "delivery timed out; ";
-        nodes_out_of_reach(p->client, why + strlen(why), sizeof why - strlen(why));
+        const size_t at = strlen(why);
+        if (code == p->limit_code) {
+            snprintf(why + at, sizeof why - at, "%.*s", (int)(sizeof why - at - 1), p->limit_text);
+        } else {
+            nodes_out_of_reach(p->client, why + at, sizeof why - at);
+        }
         queue_fail_head(q, code, unknown ? SLUICE_UNKNOWN : SLUICE_REJECTED,
                         why[strlen(why) - 1] == ' ' ? "delivery timed out" : why);
         if (p->closing || p->error != 0) {

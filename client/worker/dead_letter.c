@@ -7,6 +7,7 @@
 
 #include <semaphore.h>
 
+#include "client/lib/producer_limits.h"
 #include "client/worker/worker.h"
 #include "proto/base.h"
 #include "proto/record_extras.h"
@@ -102,6 +103,13 @@ static void on_writable(struct sluice_producer *p, void *user)
     }
 }
 
+/* A failed write starts again from its first letter, so under a low quota it would never end. */
+static bool may_wait_for_quota(void *user)
+{
+    const struct dead_letter_write *w = user;
+    return !job_must_stop(w->job);
+}
+
 bool dead_letter_begin(struct dead_letter_write *w)
 {
     w->err[0] = '\0';
@@ -120,6 +128,7 @@ bool dead_letter_begin(struct dead_letter_write *w)
         set_error(w, code, "");
         return false;
     }
+    producer_wait_while_throttled(w->producer, may_wait_for_quota);
     if (put_parts(w)) {
         sluice_producer_close(w->producer);
         return false;

@@ -46,8 +46,8 @@ struct dead_letter_write {
 };
 
 /* Starts a write on the job's loop. Returns false and fills w->err if it has failed already, in
- * which case `done` is not called. A write fails after 10 s without progress. After a failure,
- * write the same letters again. */
+ * which case `done` is not called. A write fails after 10 s, unless it is being throttled. After a
+ * failure, write the same letters again. */
 bool dead_letter_begin(struct dead_letter_write *w);
 /* Ends a write that has begun, without calling `done`. On the job's loop. Every write must have
  * ended before the job kind's `drain` returns true. */

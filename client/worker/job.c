@@ -505,7 +505,7 @@ static void job_step_housekeeping(struct job *j)
     r->not_before_ms = max_u64(now + HOUSEKEEPING_MS, end + (end - now));
 }
 
-static bool job_must_stop(const struct job *j)
+bool job_must_stop(const struct job *j)
 {
     return atomic_load(&j->stop) || atomic_load(&j->failed) || atomic_load(&j->restart);
 }

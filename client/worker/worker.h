@@ -183,6 +183,8 @@ void scheduler_update_peers(struct worker *w, const Sluice__Work *m);
 /* job.c: for the scheduler. None of these blocks. */
 struct job *job_open(struct worker *w, const struct job_spec *spec);
 void job_stop(struct job *j);
+/* Returns true if the current run has to end. Thread-safe. */
+bool job_must_stop(const struct job *j);
 /* Submits the job's next step if it is due. Returns false once the job has ended. */
 bool job_poll(struct job *j, uint64_t now_ms);
 /* Returns true if another worker should run the job in addition to this one. Any thread. */

@@ -23,6 +23,8 @@ check "by name" says 'role/nobody'
 must "an account's quota" exits 0 "$sluice" quota set --account $team --shards 7
 check "is audited" grep -rq "ChangeQuotas.*account $team: shards=7" "$dir"/node-*/data/audit
 must "a stream" until_ok 10 exits 0 "${ann[@]}" stream create orders --shards 2
+pool_use() { "${ann[@]}" -o json quota usage | jq '.pools[] | select(.name == "shards") | .used'; }
+check "counts once in the cluster's pool" until_prints 15 2 pool_use
 must "the administrator's input" exits 0 "$sluice" stream create input --shards 1
 check "the team cannot raise its quota" exits 1 "${ann[@]}" quota set --account $team --shards 9
 check "or see others" [ "$("${ann[@]}" -o json quota usage | jq -r '[.users[].account] | min')" = $team ]
@@ -37,6 +39,14 @@ must "a record" "${ann[@]}" put orders --key k <<<data
 must "a storage quota" exits 0 "$sluice" quota set --user ann --account $team --stored-bytes 1
 must "is reached" until_prints 20 true usage_of ann .refusing_puts
 check "AWS clients get the reasons" "${as_ann[@]}" /usr/bin/python3 "$kafka_tests/quota_limits.py"
+echo data >"$work/line"
+check "a put times out" exits 1 "${ann[@]}" put orders "$work/line" --timeout 4s
+check "after a warning" says 'delayed: the storage quota of user ann'
+check "with the reason" says 'storage quota is full.*storage quota of user ann'
+in_background "$work/agent.log" "${as_ann[@]}" "$sluice-agent" --checkpoints "$work/positions" \
+    --stream orders "$work/line"
+check "the agent warns" until_ok 20 grep -q 'quota of user ann' "$work/agent.log"
+kill -KILL "$background_pid"
 check "others still write" "$sluice" put input < <(seq -f '{"n": %g}' 100)
 metrics() {
     for node in ${ADMIN_ENDPOINTS//,/ }; do

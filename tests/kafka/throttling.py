@@ -240,6 +240,34 @@ def test_jobs() -> None:
     check("and counts", until(5, lambda: user.metric("out_bytes_total") > before + 700_000))
 
 
+def test_advice() -> None:
+    user = User("advised")
+    command = [os.environ["COMPAT_SLUICE"], "put", "advised"]
+    err = subprocess.check_output(
+        command, input=TEXT, env=user.env, stderr=subprocess.STDOUT, text=True
+    )
+    check("put blames the quota", "quota of" in err and "limits" not in err, err)
+
+
+def test_dead_letters() -> None:
+    """The dead letters of one batch need longer than the timeout of their write."""
+    user = User("failing", "--bytes-in", "1")
+    sluice("put", "failing", text=TEXT)
+    sluice("stream", "create", "letters", "--shards", "1")
+    address = f"http://{addresses('ADMIN_ENDPOINTS')[0]}/missing"
+    for command in (
+        f"connection create c --kind http --address {address}",
+        "function create f --http c",
+        "mapping create m --from failing --function f --batch 400 --window 2s --retries 0"
+        " --dead-letter letters",
+    ):
+        sluice(*command.split(), env=user.env)
+    wait_for("throttling", 90, lambda: user.metric("throttled_seconds_total") > 14)
+    user.set_quota("--bytes-in", "unlimited")
+    wait_for("the batch", 90, lambda: "400 failed" in sluice("mapping", "describe", "m"))
+    equal("each dead letter is written once", sluice("get", "letters").count("\n"), len(LINES))
+
+
 def test_failover() -> None:
     user = User("many", "--bytes-in", str(RATE // 4))
     sluice("stream", "create", "wide", "--shards", "12")
@@ -259,7 +287,7 @@ def test_failover() -> None:
 if __name__ == "__main__":
     document = json.dumps({"Version": "2012-10-17", "Statement": POLICY})
     sluice("policy", "set", "team", "-", text=document)
-    cases = "librdkafka cli boto3 subscription connections jobs failover"
+    cases = "librdkafka cli boto3 subscription connections jobs advice dead_letters failover"
     for case in sys.argv[1:] or cases.split():
         globals()[f"test_{case}"]()
     finish("throttling")

@@ -17,6 +17,7 @@
 #include "client/cli/records/unacked.h"
 #include "client/common/lines.h"
 #include "client/common/moment.h"
+#include "client/lib/producer_limits.h"
 #include "proto/util/err.h"
 
 enum { PROGRESS_MS = 250, LIMITS_TOLD_S = 2, INTERRUPT_MS = 2000, LINE_MAX_BYTES = BATCH_RECORD_BYTES_MAX, REST_BYTES_MAX = 256 << 20 };
@@ -95,8 +96,15 @@ static uint64_t throttled(const struct putting *p)
 /* A put that takes minutes rather than seconds should not keep the reason to itself. */
 static void tell_limits(struct putting *p, uint64_t now)
 {
-    if (!p->told_limits && now - p->start_ns >= LIMITS_TOLD_S * 1000000000ull && throttled(p) > 0) {
-        const char *name = p->cli->words[0];
+    if (p->told_limits || now - p->start_ns < LIMITS_TOLD_S * 1000000000ull) {
+        return;
+    }
+    const char *name = p->cli->words[0], *reason;
+    if (producer_get_last_limit(p->producer, &reason) == SLUICE_E_NO_SPACE ||
+        strstr(reason, "reached the quota") != NULL) {
+        p->told_limits = true;
+        note(p, "writes to stream '%s' are delayed: %s", name, reason);
+    } else if (throttled(p) > 0) {
         p->told_limits = true;
         note(p,
              "stream '%s' is throttling writes at 1 MiB/s or 1,000 records/s per shard. To check "
@@ -490,7 +498,7 @@ static int report(struct putting *p)
     if (cs.retries > 0) {
         fprintf(stderr, ", %llu %s%s\n", (unsigned long long)cs.retries,
                 cs.retries == 1 ? "retry" : "retries",
-                p->throttled > 0 ? " (throttled by the stream's limits)" : "");
+                p->throttled > 0 ? " (throttled)" : "");
     }
     if (p->interrupted) {
         fprintf(stderr,
