@@ -117,6 +117,10 @@ static const char *read_ops(const struct kafka_alter_client_quotas_request_entry
     bool seen[KEYS] = {0};
     for (int32_t i = 0; i < entry->n_ops; i++) {
         const struct kafka_alter_client_quotas_request_op_data *op = &entry->ops[i];
+        if (op->remove && (strcmp(op->key, "request_percentage") == 0 ||
+                           strcmp(op->key, "controller_mutation_rate") == 0)) {
+            continue; /* Kafka's other user quotas are never set */
+        }
         enum quota_kind k =
             strcmp(op->key, keys[QUOTA_BYTES_IN]) == 0 ? QUOTA_BYTES_IN : QUOTA_BYTES_OUT;
         double rate = (union kafka_float){.bits = op->value}.value;
@@ -165,6 +169,10 @@ static void alter_entity(struct admin_item *item)
                           : read_ops(entry, &m);
     if (err != NULL) {
         admin_item_finish(item, KAFKA_E_INVALID_REQUEST, err);
+        return;
+    }
+    if (m.n_unset == 0 && set.bytes_in == 0 && set.bytes_out == 0) {
+        admin_item_finish(item, KAFKA_E_NONE, NULL);
         return;
     }
     if (entry->entity->entity_name != NULL) {

@@ -236,6 +236,26 @@ STORY(kafka_sets_only_valid_rates)
     CHECK(strcmp(r->entries->values->key, "consumer_byte_rate") == 0);
 }
 
+/* Strimzi names all of Kafka's user quotas in each request, and removes those that are not set. */
+STORY(kafka_can_remove_unsupported_quotas)
+{
+    struct kafka_client *c = open_topic(w, 1);
+    struct kafka_alter_client_quotas_request_entity_data entity = {"user", NULL};
+    struct kafka_alter_client_quotas_request_op_data ops[] = {
+        {.key = "request_percentage", .remove = true},
+        {.key = "controller_mutation_rate", .remove = true},
+        {.key = "producer_byte_rate", .remove = true},
+        {.key = "consumer_byte_rate", .value = 0x4090000000000000},
+        {.key = "misspelled", .remove = true}};
+    for (int32_t n = 1; n <= 5; n++) {
+        struct kafka_alter_client_quotas_request_entry_data entry = {&entity, 1, ops, n};
+        const struct kafka_alter_client_quotas_request q = {&entry, 1, false};
+        const struct kafka_alter_client_quotas_response *r = KAFKA_CALL(c, 1, &q);
+        CHECK(r->entries->error_code == (n < 5 ? 0 : KAFKA_E_INVALID_REQUEST));
+        CHECK(quota_state_any(w->nodes[0].node->map->access) == (n >= 4));
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -246,6 +266,7 @@ int main(void)
         cmocka_unit_test(a_full_account_keeps_its_records_through_failovers),
         cmocka_unit_test(a_quota_belongs_to_its_user),
         cmocka_unit_test(kafka_sets_only_valid_rates),
+        cmocka_unit_test(kafka_can_remove_unsupported_quotas),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
