@@ -10,19 +10,34 @@
 #include "proto/util/str.h"
 #include "storage/tls/env_tls_conn.h"
 
-enum { REFUSED_REST_MS = 300 };
+enum { REFUSED_REST_MS = 300, TOKEN_FILE_MAX = 2 * IAM_WEB_TOKEN_MAX + 2 };
+
+/* Converts a token in UTF-16, as Windows PowerShell saves it, to ASCII. Returns its length. */
+static size_t narrow_token(char *token, size_t n)
+{
+    bool little_endian = str_has_prefix(token, "\xff\xfe");
+    if (!little_endian && !str_has_prefix(token, "\xfe\xff")) {
+        return n;
+    }
+    size_t len = 0;
+    for (size_t i = little_endian ? 2 : 3; i < n; i += 2) {
+        token[len++] = token[i];
+    }
+    return len;
+}
 
 /* Returns the contents of the token file, which the caller frees. They are empty if the file is
  * unusable, or if others could read the connection. */
 static char *read_web_token(const struct sluice_client *c, const struct env_conn *conn)
 {
-    char peer[96], *token = xcalloc(IAM_WEB_TOKEN_MAX + 1, 1);
+    char peer[96], *token = xcalloc(TOKEN_FILE_MAX + 1, 1);
     env_conn_peer(conn, peer, sizeof peer);
     struct env_file *file;
     if ((tls_conn_secure(conn) || str_has_prefix(peer, "127.") || str_has_prefix(peer, "[::1]")) &&
         env_file_open(c->env, c->options.secret_key, ENV_OPEN_READ, &file) == 0) {
-        ssize_t n = env_file_pread(c->env, file, token, IAM_WEB_TOKEN_MAX + 1, 0);
-        token[n > 0 && n <= IAM_WEB_TOKEN_MAX ? n : 0] = '\0';
+        ssize_t n = env_file_pread(c->env, file, token, TOKEN_FILE_MAX + 1, 0);
+        size_t len = n > 0 && n <= TOKEN_FILE_MAX ? narrow_token(token, (size_t)n) : 0;
+        token[len <= IAM_WEB_TOKEN_MAX ? len : 0] = '\0';
         env_file_close(c->env, file);
     }
     return token;
@@ -69,7 +84,7 @@ uint8_t *hello_pack(const struct sluice_client *c, const struct env_conn *conn, 
     }
     uint8_t *packed = message_pack(&hello.base, n);
     if (token != NULL) {
-        explicit_bzero(token, IAM_WEB_TOKEN_MAX + 1);
+        explicit_bzero(token, TOKEN_FILE_MAX + 1);
         free(token);
     }
     return packed;

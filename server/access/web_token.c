@@ -6,15 +6,28 @@
 #include <openssl/err.h>
 
 #include "proto/iam.h"
+#include "proto/util/json_scan.h"
 #include "proto/util/str.h"
 
-enum { KEYS_MAX = 100, ATTEMPTS_MAX = 4 };
+enum { KEYS_MAX = 100, ATTEMPTS_MAX = 4, RSA_BYTES_MIN = 256 };
 #define TIME_MAX_S 1e12
 
 const char *web_get_string(const json_t *object, const char *member)
 {
     const char *value = json_string_value(json_object_get(object, member));
     return value != NULL ? value : "";
+}
+
+json_t *web_document_parse(const char *text, size_t n, char err[ERR_MAX])
+{
+    text = n > 0 ? text : "";
+    const char *start = json_skip_byte_order_mark(text, text + n);
+    json_error_t error;
+    json_t *document = json_loadb(start, n - (size_t)(start - text), 0, &error);
+    if (document == NULL) {
+        err_set(err, "invalid JSON at line %d, column %d", error.line, error.column);
+    }
+    return document;
 }
 
 static bool member_equals(const json_t *object, const char *member, const char *value)
@@ -44,6 +57,9 @@ static bool split_token(struct web_token *t, const char *compact)
         "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-_";
     const char *part[3];
     size_t n[3];
+    /* SDKs send a token file as it is. */
+    compact = json_skip_byte_order_mark(compact, compact + strlen(compact));
+    compact += strspn(compact, " \t\r\n");
     for (size_t i = 0; i < 3; i++) {
         part[i] = compact;
         n[i] = strspn(compact, alphabet);
@@ -52,7 +68,7 @@ static bool split_token(struct web_token *t, const char *compact)
             return false;
         }
     }
-    if (compact[strspn(compact, "\r\n")] != '\0') { /* SDKs send a token file as it is */
+    if (compact[strspn(compact, " \t\r\n")] != '\0') {
         return false;
     }
     t->header = decode_part(part[0], n[0]);
@@ -103,6 +119,11 @@ bool web_token_parse(struct web_token *t, const char *compact, char err[ERR_MAX]
         !member_is_absent_or(t->claims, "email_verified", "true")) {
         json_object_del(t->claims, "email");
     }
+    /* Amazon Cognito's access tokens have their audience in client_id. */
+    if (json_object_get(t->claims, "aud") == NULL &&
+        member_equals(t->claims, "token_use", "access")) {
+        json_object_set(t->claims, "aud", json_object_get(t->claims, "client_id"));
+    }
     return true;
 }
 
@@ -127,24 +148,62 @@ bool web_token_has_audience(const struct web_token *t, const char *client_id)
 
 /* ---- keys ---- */
 
-static bool is_signature_key(const json_t *key)
+/* Some serializers write every member that a key could have. */
+static void remove_empty_members(json_t *key)
 {
-    bool rsa = member_equals(key, "kty", "RSA") && web_get_string(key, "n")[0] != '\0';
-    bool ec = member_equals(key, "kty", "EC") && web_get_string(key, "x")[0] != '\0';
+    const char *name;
+    json_t *value;
+    void *next;
+    json_object_foreach_safe(key, next, name, value)
+    {
+        if (json_is_null(value) || (json_is_string(value) && json_string_length(value) == 0) ||
+            (json_is_array(value) && json_array_size(value) == 0)) {
+            json_object_del(key, name);
+        }
+    }
+}
+
+/* Converts padded or standard base64, which some providers publish, to base64url. Returns the
+ * number's size in bytes, or 0 if it is malformed. */
+static size_t normalize_number(json_t *key, const char *member)
+{
+    char *text = xstrdup(web_get_string(key, member));
+    size_t n = strcspn(text, "=");
+    for (size_t i = 0; i < n; i++) {
+        text[i] = (char)(text[i] == '+' ? '-' : text[i] == '/' ? '_' : text[i]);
+    }
+    json_object_set_new(key, member, json_stringn(text, n));
+    size_t size = jose_b64_dec(json_object_get(key, member), text, n);
+    free(text);
+    return size != SIZE_MAX ? size : 0;
+}
+
+/* Returns false unless the key can verify signatures. */
+static bool normalize_key(json_t *key)
+{
+    bool rsa = member_equals(key, "kty", "RSA") && normalize_number(key, "n") >= RSA_BYTES_MIN &&
+               normalize_number(key, "e") > 0;
+    bool ec = member_equals(key, "kty", "EC") && normalize_number(key, "x") > 0 &&
+              normalize_number(key, "y") > 0;
     return (rsa || ec) && member_is_absent_or(key, "use", "sig");
 }
 
 json_t *web_keys_parse(const char *jwks, size_t n, char err[ERR_MAX])
 {
-    json_t *set = json_loadb(jwks, n, 0, NULL), *keys = json_array();
+    json_t *set = web_document_parse(jwks, n, err);
+    if (set == NULL) {
+        return NULL;
+    }
+    json_t *keys = json_array();
     const json_t *all = json_object_get(set, "keys");
     bool ok = (json_is_array(all) && json_array_size(all) <= KEYS_MAX) ||
               err_fail(err, "the keys are not a JSON Web Key Set of at most %d keys", KEYS_MAX);
     for (size_t i = 0; ok && i < json_array_size(all); i++) {
         json_t *key = json_array_get(all, i);
+        remove_empty_members(key);
         if (json_object_get(key, "d") != NULL || json_object_get(key, "k") != NULL) {
             ok = err_fail(err, "the key set contains a private or symmetric key");
-        } else if (is_signature_key(key)) {
+        } else if (normalize_key(key)) {
             json_object_del(key, "x5c"); /* large, and not used */
             json_array_append(keys, key);
         }
@@ -179,16 +238,18 @@ enum web_signature web_token_verify(const struct web_token *t, const json_t *key
 {
     const char *id = web_get_string(t->header, "kid"), *alg = web_get_string(t->header, "alg");
     unsigned attempts = 0;
+    bool named = false;
     for (size_t i = 0; i < json_array_size(keys) && attempts < ATTEMPTS_MAX; i++) {
         const json_t *key = json_array_get(keys, i);
-        if ((id[0] == '\0' || member_equals(key, "kid", id)) &&
+        if ((id[0] == '\0' || member_is_absent_or(key, "kid", id)) &&
             member_equals(key, "kty", alg[0] == 'E' ? "EC" : "RSA") &&
             member_is_absent_or(key, "alg", alg)) {
             attempts++;
+            named |= member_equals(key, "kid", id);
             if (verify_with_key(t, key)) {
                 return WEB_SIGNATURE_VALID;
             }
         }
     }
-    return attempts > 0 && id[0] != '\0' ? WEB_SIGNATURE_WRONG : WEB_SIGNATURE_UNKNOWN_KEY;
+    return named && id[0] != '\0' ? WEB_SIGNATURE_WRONG : WEB_SIGNATURE_UNKNOWN_KEY;
 }

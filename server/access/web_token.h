@@ -32,5 +32,7 @@ enum web_signature web_token_verify(const struct web_token *t, const json_t *key
 
 /* Returns a member of an object, or "" if it is missing or not a string. */
 const char *web_get_string(const json_t *object, const char *member);
+/* Parses JSON, which may follow a byte order mark. Returns NULL with a message in `err`. */
+json_t *web_document_parse(const char *text, size_t n, char err[ERR_MAX]);
 
 #endif

@@ -105,6 +105,10 @@ static void on_token_response(void *arg, const struct remote_response *response)
         r->redeemed = xstrdup(token);
         r->number = ++r->service->requests; /* its key may be newer than the request */
         sign_on_resume(r);
+    } else if (r->can_retry && strcmp(web_get_string(body, "error"), "invalid_client") == 0) {
+        r->can_retry = false;
+        r->is_retry = true;
+        sign_on_resume(r);
     } else if (status == 200 || status == 400 || status == 401 || status == 403) {
         err_set(r->err, "the provider issued no ID token: %.40s (%.140s)",
                 web_get_string(body, "error"), web_get_string(body, "error_description"));
@@ -117,10 +121,16 @@ static void on_token_response(void *arg, const struct remote_response *response)
     json_decref(body);
 }
 
-static bool accepts_basic(const struct oidc_provider *p)
+/* A provider that lists both methods may allow a client only one, so a retry uses the other. A
+ * device flow starts with the form, because Dex silently ignores the header there. */
+static bool choose_basic(struct sign_on *r, const struct oidc_provider *p)
 {
     const json_t *methods = json_object_get(p->discovery, "token_endpoint_auth_methods_supported");
-    return methods == NULL || is_listed(methods, "client_secret_basic");
+    bool basic = methods == NULL || is_listed(methods, "client_secret_basic");
+    bool both = basic && is_listed(methods, "client_secret_post");
+    bool basic_first = r->m->kind != SLUICE__SIGN_ON__KIND__DEVICE;
+    r->can_retry = both && !r->is_retry;
+    return both ? basic_first != r->is_retry : basic;
 }
 
 static const char *get_endpoint(const struct oidc_provider *p, const Sluice__SignOn *m)
@@ -155,7 +165,7 @@ static void post_code(struct sign_on *r, const struct oidc_provider *p, const ch
 {
     struct strbuf form = {0}, user = {0}, password = {0};
     add_grant(&form, p, r->m);
-    if (secret[0] != '\0' && accepts_basic(p)) {
+    if (secret[0] != '\0' && choose_basic(r, p)) {
         form_append_encoded(&user, p->info->sign_in_client);
         form_append_encoded(&password, secret);
     } else {

@@ -39,8 +39,9 @@ struct sign_on {
     struct fair_share *share;
     uint64_t number;
     struct provider_http *http;
-    char *redeemed;      /* the token that the provider returned for the code */
-    char *refresh_token; /* set with `redeemed` */
+    char *redeemed;           /* the token that the provider returned for the code */
+    char *refresh_token;      /* set with `redeemed` */
+    bool can_retry, is_retry; /* with the other way to send the client's secret */
 
     struct sign_on_result result;
     Sluice__SignOnReply *reply;
@@ -81,6 +82,8 @@ void providers_free(struct sign_on_service *s);
 void provider_format_arn(const struct oidc_provider *p, char arn[IAM_ARN_SIZE]);
 /* Returns the provider with this ARN, or NULL. */
 struct oidc_provider *provider_find(const struct sign_on_service *s, const char *wanted);
+/* Refreshes the keys as soon as the minimum interval allows. */
+void provider_refresh_soon(struct oidc_provider *p);
 /* Makes the request wait for a refresh. Fails it at once if the provider is failing. */
 int provider_await_refresh(struct oidc_provider *p, struct sign_on *r);
 

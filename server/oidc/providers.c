@@ -101,12 +101,13 @@ static bool is_safe_endpoint(const struct oidc_provider *p, const char *url)
                                      : str_has_prefix(url, "https://"));
 }
 
-/* Returns why the document is unusable, or NULL. Removes unusable sign-in endpoints, for which some
+/* Returns false if the document is unusable. Removes unusable sign-in endpoints, for which some
  * Kubernetes issuers have placeholders. */
-static const char *check_discovery(const struct oidc_provider *p, json_t *document)
+static bool check_discovery(const struct oidc_provider *p, json_t *document, char err[ERR_MAX])
 {
     if (strcmp(web_get_string(document, "issuer"), p->info->url) != 0) {
-        return "its issuer is not exactly the provider's URL";
+        return err_fail(err, "its issuer '%.140s' is not exactly the provider's URL",
+                        web_get_string(document, "issuer"));
     }
     if (!is_safe_endpoint(p, web_get_string(document, "authorization_endpoint")) ||
         !is_safe_endpoint(p, web_get_string(document, "token_endpoint"))) {
@@ -116,20 +117,22 @@ static const char *check_discovery(const struct oidc_provider *p, json_t *docume
     if (!is_safe_endpoint(p, web_get_string(document, "device_authorization_endpoint"))) {
         json_object_del(document, "device_authorization_endpoint");
     }
-    return is_safe_endpoint(p, web_get_string(document, "jwks_uri"))
-               ? NULL
-               : "its jwks_uri is not an HTTPS URL";
+    return is_safe_endpoint(p, web_get_string(document, "jwks_uri")) ||
+           err_fail(err, "its jwks_uri is not an HTTPS URL");
 }
 
 static void on_discovery(void *arg, const struct remote_response *response)
 {
     struct oidc_provider *p = arg;
     p->http = NULL;
-    json_t *document = json_loadb((const char *)response->body, response->body_len, 0, NULL);
-    const char *problem = response->status == 200 ? check_discovery(p, document) : response->error;
-    if (problem != NULL) {
+    char err[ERR_MAX];
+    err_set(err, "%s", response->error);
+    json_t *document = response->status == 200 ? web_document_parse((const char *)response->body,
+                                                                    response->body_len, err)
+                                               : NULL;
+    if (document == NULL || !check_discovery(p, document, err)) {
         json_decref(document);
-        fail_refresh(p, "discovery document", problem);
+        fail_refresh(p, "discovery document", err);
         return;
     }
     json_decref(p->discovery);
@@ -153,6 +156,12 @@ static void refresh_if_due(struct oidc_provider *p)
     fetch_document(p, url, on_discovery);
 }
 
+void provider_refresh_soon(struct oidc_provider *p)
+{
+    p->due_ms = min_u64(p->due_ms, p->started_ms + REFRESH_MIN_MS);
+    refresh_if_due(p);
+}
+
 int provider_await_refresh(struct oidc_provider *p, struct sign_on *r)
 {
     if (p->error[0] != '\0') {
@@ -160,8 +169,7 @@ int provider_await_refresh(struct oidc_provider *p, struct sign_on *r)
         return err_code(SLUICE_E_NOT_READY, r->err, "provider %s is unavailable: %s", p->name.name,
                         p->error);
     }
-    p->due_ms = min_u64(p->due_ms, p->started_ms + REFRESH_MIN_MS);
-    refresh_if_due(p);
+    provider_refresh_soon(p);
     return sign_on_enter(r, SIGN_ON_AWAITS_KEYS, p->name.account);
 }
 

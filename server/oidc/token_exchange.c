@@ -80,6 +80,9 @@ static bool verify_token(struct token_exchange *x, struct oidc_provider *p)
         (x->lacks_key == NULL || p->error[0] == '\0')) {
         x->lacks_key = p;
     }
+    if (signature == WEB_SIGNATURE_WRONG) { /* some providers replace a key but keep its id */
+        provider_refresh_soon(p);
+    }
     if (signature != WEB_SIGNATURE_VALID) {
         return err_fail(x->r->err, "no current key of provider %s has signed the token",
                         p->name.name);

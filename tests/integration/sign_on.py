@@ -32,6 +32,7 @@ from job_permissions_world import (
 )
 from oidc_provider import Provider
 from sign_on_kafka import kafka_sessions, librdkafka
+from sign_on_vendors import claim_shapes, client_methods, key_sets, user_files
 from sign_on_world import (
     IAM,
     MANY_GROUPS,
@@ -366,6 +367,7 @@ def node_loss() -> None:
 
 
 PARTS = [providers, tokens, accounts, kubernetes, session_policies, codes, kafka_sessions]
+PARTS += [key_sets, claim_shapes, client_methods, user_files]
 PARTS += [librdkafka, rotation, outage, overload, restore, node_loss]
 for part in PARTS:
     if part.__name__ in sys.argv[1:] or not sys.argv[1:]:

@@ -21,6 +21,22 @@ static const struct {
                 {"client-secret-file", "client_secret", true},
                 {"scopes", "scopes", false}};
 
+/* Returns the file's text without surrounding white space, or NULL. The caller frees it. */
+static char *read_trimmed(const char *file)
+{
+    static const char space[] = " \t\r\n";
+    char *text = cli_read_text(file, FILE_KIB);
+    if (text == NULL) {
+        return NULL;
+    }
+    for (size_t n = strlen(text); n > 0 && strchr(space, text[n - 1]) != NULL; n--) {
+        text[n - 1] = '\0';
+    }
+    char *trimmed = xstrdup(text + strspn(text, space));
+    str_free_secret(text);
+    return trimmed;
+}
+
 static int change_provider(struct cli *c, const char *operation, const char *verb)
 {
     Sluice__IamRequest m = SLUICE__IAM_REQUEST__INIT;
@@ -40,7 +56,7 @@ static int change_provider(struct cli *c, const char *operation, const char *ver
             bool removes = strcmp(value, "none") == 0;
             sluice__tag__init(&pairs[i]);
             pairs[i].key = STRING(settings[i].name);
-            pairs[i].value = settings[i].from_file && !removes ? cli_read_text(value, FILE_KIB)
+            pairs[i].value = settings[i].from_file && !removes ? read_trimmed(value)
                                                                : xstrdup(removes ? "" : value);
             list[m.n_settings++] = &pairs[i];
             status = pairs[i].value == NULL ? CLI_FAILED

@@ -1,4 +1,8 @@
 /* iam_providers.c: OpenID Connect providers; see iam_impl.h. */
+#include <openssl/err.h>
+#include <openssl/pem.h>
+
+#include "proto/utf8.h"
 #include "proto/util/array.h"
 #include "proto/util/str.h"
 #include "server/access/web_identity.h"
@@ -10,11 +14,11 @@ enum { PROVIDERS_MAX = 100, CLIENT_ID_MAX = 255, THUMBPRINT_SIZE = 40, DOCUMENT_
 
 /* ---- validation ---- */
 
-/* Returns true for up to `max` printable ASCII characters and characters of `also`. */
-static bool is_printable(const char *s, size_t max, const char *also)
+/* Returns true for up to `max` printable ASCII characters. */
+static bool is_printable(const char *s, size_t max)
 {
     size_t n = 0;
-    while (s[n] != '\0' && ((s[n] >= ' ' && s[n] <= '~') || strchr(also, s[n]) != NULL)) {
+    while (s[n] >= ' ' && s[n] <= '~') {
         n++;
     }
     return s[n] == '\0' && n <= max;
@@ -23,22 +27,38 @@ static bool is_printable(const char *s, size_t max, const char *also)
 static bool check_static_keys(const char *jwks, char err[ERR_MAX])
 {
     json_t *keys = web_keys_parse(jwks, strlen(jwks), err);
-    bool ok = keys != NULL && (json_array_size(keys) > 0 ||
-                               err_fail(err, "the key set has no RSA or EC key for signatures"));
+    bool ok =
+        keys != NULL &&
+        (json_array_size(keys) > 0 ||
+         err_fail(
+             err,
+             "the key set has no valid key for signatures: EC, or RSA with at least 2048 bits"));
     json_decref(keys);
     return ok;
 }
 
 static bool check_certificates(const char *pem, char err[ERR_MAX])
 {
-    return (strstr(pem, "-----BEGIN CERTIFICATE-----") != NULL &&
-            strstr(pem, "PRIVATE KEY") == NULL) ||
-           err_fail(err, "ca must contain certificates in PEM format, and no private key");
+    BIO *bio = strstr(pem, "PRIVATE KEY") == NULL ? BIO_new_mem_buf(pem, -1) : NULL;
+    STACK_OF(X509_INFO) *all =
+        bio != NULL ? PEM_X509_INFO_read_bio(bio, NULL, NULL, (void *)"") : NULL;
+    bool found = false;
+    for (int i = 0; i < sk_X509_INFO_num(all); i++) {
+        found |= sk_X509_INFO_value(all, i)->x509 != NULL;
+    }
+    sk_X509_INFO_pop_free(all, X509_INFO_free);
+    BIO_free(bio);
+    ERR_clear_error(); /* the thread's TLS connections would take it for their own */
+    return found ||
+           err_fail(err, "ca must contain complete certificates in PEM format, and no private key");
 }
 
 static bool check_scopes(const char *scopes, char err[ERR_MAX])
 {
-    return strstr(scopes, "openid") != NULL || err_fail(err, "the scopes must include openid");
+    char padded[CLIENT_ID_MAX + 3];
+    snprintf(padded, sizeof padded, " %s ", scopes);
+    return strstr(padded, " openid ") != NULL ||
+           err_fail(err, "the scopes must include openid, and be separated by spaces");
 }
 
 static const struct provider_setting {
@@ -81,9 +101,11 @@ static int apply_setting(struct iam_context *x, const Sluice__Tag *pair)
         return err_code(SLUICE_E_INVALID, x->err, "unknown setting of a provider");
     }
     const struct provider_setting *s = &settings[i];
-    if (!is_printable(pair->value, s->max, s->max == DOCUMENT_MAX ? "\t\r\n" : "")) {
-        return err_code(SLUICE_E_INVALID, x->err, "%s must have at most %zu ASCII characters",
-                        s->name, s->max);
+    size_t n = strlen(pair->value);
+    bool document = s->max == DOCUMENT_MAX;
+    if (document ? n > s->max || !utf8_valid(pair->value, n) : !is_printable(pair->value, s->max)) {
+        return err_code(SLUICE_E_INVALID, x->err, "%s must have at most %zu %s", s->name, s->max,
+                        document ? "bytes of UTF-8" : "ASCII characters, on one line");
     }
     if (pair->value[0] != '\0' && s->check != NULL && !s->check(pair->value, x->err)) {
         return SLUICE_E_INVALID;
@@ -100,7 +122,7 @@ static int change_client_ids(struct iam_context *x, bool add)
     Sluice__OidcProvider *p = x->provider;
     for (size_t i = 0; i < x->m->n_client_ids; i++) {
         char *id = x->m->client_ids[i];
-        if (id[0] == '\0' || !is_printable(id, CLIENT_ID_MAX, "")) {
+        if (id[0] == '\0' || !is_printable(id, CLIENT_ID_MAX)) {
             return err_code(SLUICE_E_INVALID, x->err,
                             "a client id must have 1 to %d ASCII characters", CLIENT_ID_MAX);
         }
@@ -123,7 +145,7 @@ static int set_thumbprints(struct iam_context *x)
     for (size_t i = 0; i < x->m->n_thumbprints; i++) {
         const char *s = x->m->thumbprints[i];
         if (i == IAM_THUMBPRINTS_MAX || strlen(s) != THUMBPRINT_SIZE ||
-            !is_printable(s, THUMBPRINT_SIZE, "")) {
+            !is_printable(s, THUMBPRINT_SIZE)) {
             return err_code(SLUICE_E_INVALID, x->err,
                             "a provider has up to %d thumbprints of %d characters",
                             IAM_THUMBPRINTS_MAX, THUMBPRINT_SIZE);
