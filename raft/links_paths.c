@@ -99,6 +99,9 @@ static void update_state(struct links_peer *p, uint64_t now)
         }
         p->path.state = state;
         p->path.since_ms = now;
+    } else if (p->state != LINKS_READY && p->epoch != p->path.epoch && !p->path.was_relayed) {
+        /* A direct connection was made and lost between two ticks. */
+        p->path.penalty_until_ms = max_u64(p->path.penalty_until_ms, now) + LOSS_PENALTY_MS;
     }
     p->path.epoch = p->epoch;
 }
