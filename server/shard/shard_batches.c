@@ -471,7 +471,7 @@ enum shard_batches_begun shard_batches_read(struct shard_batches *b, uint64_t co
     if (offset == b->needs_offset) {
         least = (uint32_t)max_u64(least, b->needs_bytes);
     }
-    b->window = backlog > 0 ? read_pacer_window(l) : UINT64_MAX;
+    b->window = backlog > 0 && !b->keeps_size ? read_pacer_window(l) : UINT64_MAX;
     uint64_t want = min_u64(max_u64(max_bytes, 1), b->window);
     b->connection = connection;
     uint64_t room = shard_batches_claim(b, least, want);

@@ -52,6 +52,7 @@ struct shard_batches {
     uint32_t accepts;                    /* enum batch_accepts; other batches are converted */
     bool remote;                         /* converted batches are compressed with LZ4 */
     bool from_horizon;                   /* a dense run of the copy may begin after the offset */
+    bool keeps_size;                     /* its calls are limited, so pacing must not shrink it */
     uint64_t connection;                 /* of the last read */
     /* The batch that has `needs_offset` takes `needs_bytes` of fetch-memory when converted. */
     uint64_t needs_offset, needs_bytes;
