@@ -46,6 +46,12 @@ static void test_every_kind_has_an_entry(void **state)
         const struct action_choice *shard = actions_of_shard(kind);
         if (shard != NULL) {
             assert_non_null(shard->any[0].name);
+        } else if (kind == FRAME_QUOTA_LIST) { /* callers may always see their own use */
+            Sluice__QuotaList everyone = SLUICE__QUOTA_LIST__INIT;
+            everyone.all = true;
+            assert_string_equal(needs(kind, &everyone), "sluice:DescribeActivity");
+        } else if (kind == FRAME_ACTIVITY) { /* its handler filters the reply */
+            assert_int_equal(request_info(kind)->right, REQUEST_RIGHT_NONE);
         } else if (kind != FRAME_PING && kind != FRAME_SIGN_ON) {
             assert_string_not_equal(needs(kind, NULL), ""); /* even if it says nothing */
         }
