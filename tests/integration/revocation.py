@@ -389,8 +389,9 @@ def full_state():
             ),
             policy,
         )
-    for policy in allow, deny:
-        fill(lambda n, d: error_of(other.create_policy, PolicyName=n, PolicyDocument=d), policy)
+    # Only an administrator can fill the state beyond the account's share.
+    for who, policy in (other, allow), (iam, allow), (other, deny):
+        fill(lambda n, d, c=who: error_of(c.create_policy, PolicyName=n, PolicyDocument=d), policy)
     fill(lambda _, d: error_of(kms.create_key, Policy=d), document("Allow", Principal="*"))
 
     deny = document("Deny", Sid="x" * 1000)
