@@ -7,6 +7,7 @@ network=own
 SLUICE_DUCKDB=$("$repo/client/query/library" "$repo/build-duckdb") || { say "FAIL: DuckDB's library cannot be had"; exit 1; }
 export SLUICE_DUCKDB
 must "two nodes and a worker start" cluster_up "$work/cluster" --nodes 2 --workers 1 --set limits=off --set kafka=on
+must "a quota is set" exits 0 "$sluice" quota set --default accounts --shards 100
 must "a stream is made" exits 0 "$sluice" stream create orders
 must "and one for results" exits 0 "$sluice" stream create large
 must "its records have columns" exits 0 "$sluice" stream columns orders 'n BIGINT'
