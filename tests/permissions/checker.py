@@ -11,6 +11,7 @@ from entry import deny_policy, exact_policy, lesser_policy, neighbor_policy, par
 from tenant import VICTIM_RECORDS
 
 ANY = None  # in place of a set of outcomes: only the markers and the state are checked
+AUDITED = ("policy", "user policy", "sql")  # the audit log records their content
 
 
 def split(kinds):
@@ -43,12 +44,14 @@ class Checker:
     def accept_state(self):
         self.state = snapshot.take(self.world)
 
-    def check_markers(self, title, user, data, owners=(), shows=""):
+    def check_markers(self, title, user, data, owners=(), shows="", audit=False):
         """Reports every marker in the data but those of these owners and kinds."""
         found = self.world.markers.find(data)
-        allowed = {name for name in found if name[0] in owners and name[1] in split(shows)}
+        shown = {*split(shows), *(["sql"] if "settings" in split(shows) else [])}
+        allowed = {name for name in found if name[0] in owners and name[1] in shown}
         self.seen |= {kind for _, kind in allowed}
         allowed |= {name for name in found if f"{name[0]} *" in owners}
+        allowed |= {name for name in found if audit and name[1] in AUDITED}
         if found - allowed:
             kinds = sorted({kind for _, kind in found - allowed})
             self.report(title, user, f"reveals {', '.join(kinds)}")
@@ -234,7 +237,7 @@ class Checker:
                 response = world.send("console", world.admin, path, request, turn)
                 if response.outcome != OK:
                     self.report(path, f"node {node}", f"got {response.summary()}")
-                self.check_markers(path, f"node {node}", response.raw)
+                self.check_markers(path, f"node {node}", response.raw, audit=path == "/api/audit")
 
     def check_files(self):
         directory = self.world.directory
@@ -243,4 +246,5 @@ class Checker:
             if not paths:
                 self.report(pattern, "the test", "no such file to search")
             for path in paths:
-                self.check_markers("file", path.relative_to(directory), path.read_bytes())
+                name = path.relative_to(directory)
+                self.check_markers("file", name, path.read_bytes(), audit="audit" in pattern)

@@ -6,11 +6,13 @@ import os
 import socket
 import ssl
 import struct
+import time
 from collections.abc import Iterator
 from typing import Any
 
 import source
 import wire
+from client_native import IDLE_MAX_S
 from common import (
     DENIED,
     NOT_FOUND,
@@ -131,6 +133,7 @@ class Connection:
 
     def exchange(self, frame: bytes) -> bytes:
         """Returns no bytes if the node closes the connection."""
+        self.used = time.monotonic()
         try:
             self.socket.sendall(struct.pack(">i", len(frame)) + frame)
             return self.input.read(int.from_bytes(self.input.read(4), "big"))
@@ -168,7 +171,7 @@ def send_once(user: User, node: int, operation: str, request: Message) -> Respon
     if operation in ("ApiVersions", "SaslHandshake") or not user.access_key:
         return Connection(node).call(operation, request)
     key = ("kafka", node)  # the connection stays open, so that it outlives revocations
-    if key not in user.connections:
+    if key not in user.connections or time.monotonic() - user.connections[key].used > IDLE_MAX_S:
         user.connections[key] = Connection(node)
         user.connections[key].sign_in(user)  # after a failure, the request must fail too
     response = user.connections[key].call(operation, request)

@@ -115,7 +115,8 @@ class Connection:
 def connection_of(user, node, job=""):
     """Returns the user's connection to a node. It stays open, so that it outlives revocations."""
     key = ("native", node, job)
-    if key in user.connections and time.monotonic() - user.connections[key].used > IDLE_MAX_S:
+    idle_max_s = 5 if user.access_key == "sign on" else IDLE_MAX_S  # the former lasts 30 s
+    if key in user.connections and time.monotonic() - user.connections[key].used > idle_max_s:
         user.connections.pop(key).close()
     if key not in user.connections:
         connection = Connection(user, node, {"job": job, "jobs": user.shared})

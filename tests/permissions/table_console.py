@@ -23,7 +23,7 @@ def from_native(entries):
     for entry in entries:
         label = entry.operation.split(".")[0]
         request = REQUESTS[label]
-        if request.sender != "CALL" or label in (*FOR_WORKERS, "sign_on"):
+        if request.sender != "CALL" or label in FOR_WORKERS:
             if label != "put" and entry.operation not in absent:  # /api/put is a call of its own
                 absent.add(entry.operation)
                 result.append(console(entry.operation, "", lambda t: {}, closed=NOT_FOUND))

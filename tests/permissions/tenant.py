@@ -196,7 +196,7 @@ class Tenant:
         return (
             'CREATE OR REPLACE STREAM "OUT" (v VARCHAR(64));\n'
             'CREATE OR REPLACE PUMP "P" AS INSERT INTO "OUT" SELECT STREAM v FROM "IN_001" '
-            f"WHERE v = '{self.marker('settings')}';"
+            f"WHERE v = '{self.marker('sql')}';"
         )
 
     def function_path(self, connection):
@@ -428,7 +428,17 @@ class Tenant:
     @resource
     def external_key(self):
         key = self.create_key(external=True)
-        self.change_key("IMPORT", key, material=self.boxed_material())
+
+        def import_material():
+            try:
+                return self.change_key("IMPORT", key, material=self.boxed_material())
+            except SetupError as error:
+                # Shortly after another key's material is dropped, the import key changes.
+                if "current import key" not in str(error):
+                    raise
+                return None
+
+        await_setup("the import of key material", import_material)
         return key
 
     @resource
