@@ -4,12 +4,11 @@ import base64
 import json
 import os
 import subprocess
-import threading
-from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 from pathlib import Path
 from typing import Any
 from urllib.parse import parse_qsl
 
+import mock_http
 from checks import check, equal, until
 from common import OK, UNAUTHENTICATED
 from job_permissions_world import await_nodes
@@ -26,11 +25,9 @@ from sign_on_world import (
 )
 
 
-class Handler(BaseHTTPRequestHandler):
+class Handler(mock_http.Handler):
     def respond(self, status: int, body: Any) -> None:
-        self.send_response(status)
-        self.end_headers()
-        self.wfile.write(json.dumps(body).encode(self.server.encoding))
+        super().respond(status, json.dumps(body).encode(self.server.encoding))
 
     def do_GET(self) -> None:
         vendor = self.server
@@ -38,7 +35,7 @@ class Handler(BaseHTTPRequestHandler):
 
     def do_POST(self) -> None:
         vendor = self.server
-        form = dict(parse_qsl(self.rfile.read(int(self.headers["content-length"])).decode()))
+        form = dict(parse_qsl(self.body.decode()))
         vendor.forms.append(form)
         if ("post" if "client_secret" in form else "basic") not in vendor.methods:
             self.respond(401, {"error": "invalid_client"})
@@ -47,15 +44,12 @@ class Handler(BaseHTTPRequestHandler):
         else:
             self.respond(200, {"id_token": analyst(iss=vendor.issuer)})
 
-    def log_message(self, *_: Any) -> None:
-        pass
 
-
-class Vendor(ThreadingHTTPServer):
+class Vendor(mock_http.Server):
     """A scripted provider for tokens that `company` signs. Its role has the given name."""
 
     def __init__(self, name: str, keys: list[Any], encoding: str = "utf-8", **changes: str) -> None:
-        super().__init__(("127.0.0.1", 0), Handler)
+        super().__init__(Handler)
         self.name, self.keys, self.encoding = name, keys, encoding
         self.forms, self.methods = [], []
         self.issuer = f"http://127.0.0.1:{self.server_port}/"
@@ -67,7 +61,7 @@ class Vendor(ThreadingHTTPServer):
             "device_authorization_endpoint": self.issuer + "device",
             "token_endpoint_auth_methods_supported": ["client_secret_basic", "client_secret_post"],
         } | changes
-        threading.Thread(target=self.serve_forever, daemon=True).start()
+        self.start()
         sluice("provider", "create", self.issuer, "--client-id=sluice")
         create_role(name, self.issuer, "groups=analysts")
 
