@@ -284,11 +284,12 @@ def create_streams() -> list[str]:
     admin.cli("stream update table --cleanup compact --max-compaction-lag 1s")
     bob.cli(f"bench put --stream old --shards {SHARDS} --records {args.records}")
     c, arn = bob.connect_http(0), STREAM_ARN + "old"
-    replies = (
-        bob.call_aws(c, "RegisterStreamConsumer", StreamARN=arn, ConsumerName=f"c{i}")
-        for i in range(20)
-    )
-    return [json.load(reply)["Consumer"]["ConsumerARN"] for reply in replies]
+    registered = []
+    for i in range(20):
+        reply = bob.call_aws(c, "RegisterStreamConsumer", StreamARN=arn, ConsumerName=f"c{i}")
+        registered.append(json.load(reply)["Consumer"]["ConsumerARN"])
+        time.sleep(0.25)  # the API allows five calls per second
+    return registered
 
 
 parser = argparse.ArgumentParser(prog="neighbors")
