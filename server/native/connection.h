@@ -59,7 +59,7 @@ struct connection {
     bool close_when_sent;         /* an ERROR is on its way, then it ends */
     uint64_t last_ms;             /* accepted; after the HELLO the last byte received, of a link the last whole frame */
     bool drained;                 /* every byte read was looked at */
-    uint64_t receiving;           /* bytes of a large payload under way, counted in intake.native_receiving; 0: none */
+    uint64_t receiving;           /* an incomplete payload's bytes in intake.native_receiving */
     uint64_t receiving_from_ms;
     uint64_t bytes_out;           /* given to the socket so far */
     uint64_t stall_bytes, stall_from_ms; /* how much had left at the last moment when it took its answers as it should */
