@@ -77,6 +77,11 @@ void sluice_client_environment(struct sluice_client_options *o);
 /* Connections are opened when first needed: this call does no I/O, but for reading the files that the options name. *out is ended by sluice_client_close(). 0 or SLUICE_E_INVALID
  * (an endpoint cannot be read), SLUICE_E_UNAUTHENTICATED (ca, cert or key cannot be used: `trouble` is told why), SLUICE_E_MEMORY. options NULL: all defaults. */
 int sluice_client_open(struct env *env, const struct sluice_client_options *options, struct sluice_client **out);
+/* Makes readers, fetches and subscriptions use a replica in this zone while it keeps up with its
+ * leader. Fresh reads still use the leader. Every client starts with the zone in SLUICE_ZONE; NULL
+ * or "" means none. Call it before the first request. Returns SLUICE_E_INVALID, and changes
+ * nothing, if the name has more than 31 bytes. */
+int sluice_client_set_zone(struct sluice_client *c, const char *zone);
 /* Producers and readers of it must have been closed. Calls that are still waiting end with SLUICE_E_SHUTTING_DOWN before this
  * returns. closed (may be NULL) runs when every connection is gone. */
 void sluice_client_close(struct sluice_client *c, void (*closed)(void *user), void *user);
@@ -401,7 +406,7 @@ void sluice_reader_close(struct sluice_reader *r);
 struct sluice;
 /* endpoints as in sluice_client_options; what else it needs it takes from the environment (sluice_client_environment()). 0 or SLUICE_E_...; does not wait for a connection. */
 int sluice_connect(const char *endpoints, struct sluice **out);
-/* The same with all options, and nothing from the environment. */
+/* Connects with these options. Only SLUICE_ZONE is taken from the environment. */
 int sluice_connect_with(const struct sluice_client_options *o, struct sluice **out);
 void sluice_disconnect(struct sluice *s);
 struct env *sluice_env(struct sluice *s);

@@ -3,6 +3,7 @@
 #include <stdlib.h>
 
 #include "client/lib/client_impl.h"
+#include "client/lib/zone.h"
 #include "proto/util/backoff.h"
 #include "proto/version.h"
 #include "storage/env_tls.h"
@@ -93,6 +94,7 @@ static void client_free(struct sluice_client *c)
 {
     client_tls_close(c);
     blob_release(c->prefix);
+    free(c->zone);
     free((char *)(uintptr_t)c->options.agent);
     free((char *)(uintptr_t)c->options.account);
     free((char *)(uintptr_t)c->options.access_key);
@@ -138,6 +140,7 @@ int sluice_client_open(struct env *env, const struct sluice_client_options *opti
     }
     /* Clients with the same list should not all begin with the same node. */
     c->turn = o->in_order ? 0 : (unsigned)env_random_below(env, c->n_nodes);
+    zone_read_environment(c);
     *out = c;
     return 0;
 }

@@ -211,6 +211,8 @@ struct stream {
     uint64_t refreshed_ns; /* start of the last refresh */
     uint64_t map_ns;       /* start of the one that brought the present map */
     unsigned failures;
+    uint32_t *zone_nodes; /* ids of the nodes in the client's zone */
+    size_t n_zone_nodes;
 };
 
 /* Outcomes of a refresh that no other attempt will change: without a map, what needs one ends. */
@@ -290,6 +292,7 @@ struct sluice_client {
     uint32_t record_max; /* smallest that a hello told; 0 unknown */
     uint8_t cluster_id[16]; /* from the last hello; zeros before the first */
     uint64_t slept_ns, woke_ns; /* for how long this process did not run, in all; when that was last noticed */
+    struct client_zone *zone; /* zone.h; NULL: none. Only the owner's is used */
 };
 
 /* Returns a new reference to `prefix`, or to the client's own prefix if that is NULL. */

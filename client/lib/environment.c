@@ -1,6 +1,7 @@
 /* What programs take from their environment, the same names for all of them. */
 #include <stdlib.h>
 
+#include "client/lib/zone.h"
 #include "client/sluice.h"
 #include "proto/hello_proof.h"
 #include "proto/util/str.h"
@@ -24,6 +25,11 @@ static void read_role_credentials(struct sluice_client_options *o)
                str_has_prefix(id, "ASIA")) { /* a leftover token does not affect a user's key */
         o->access_key = session;
     }
+}
+
+void zone_read_environment(struct sluice_client *c)
+{
+    sluice_client_set_zone(c, getenv("SLUICE_ZONE")); /* no node has a name that is too long */
 }
 
 void sluice_client_environment(struct sluice_client_options *o)

@@ -5,10 +5,12 @@
 #include <stdlib.h>
 
 #include "client/lib/client_impl.h"
+#include "client/lib/zone.h"
 
 enum {
     DAMAGE_MAX = 8,    /* damaged answers in a row, over all replicas */
     MAP_TRIES = 20,    /* maps without the shard or of another incarnation; each is another node's or 50 ms newer */
+    CHARGE_TIMEOUT_MS = 1000,
     WAIT_MS_MAX = 60000
 };
 
@@ -33,6 +35,9 @@ struct sluice_fetch {
     struct env_timer timer;
     void (*cb)(struct sluice_fetched *f, void *user);
     void *user;
+    Sluice__ReadMode mode; /* of the current attempt */
+    uint64_t min_end;      /* the leader's end, once it has admitted the fetch; otherwise 0 */
+    bool skips_zone;
 };
 
 /* ---- checks ---------------------------------------------------------------------------------------------------------------- */
@@ -166,11 +171,77 @@ static void fetch_damaged(struct sluice_fetch *f, const char *why)
     }
 }
 
+static void fetch_leave_zone(struct sluice_fetch *f, const struct answer *a)
+{
+    zone_report_failure(&f->target, f->stream, f->shard, f->node, a);
+    f->skips_zone = true;
+    fetch_pause(f, 0);
+}
+
+/* Returns true if the leader has omitted records, which the next attempt then fetches. */
+static bool fetch_take_admission(struct sluice_fetch *f, const struct answer *a)
+{
+    Sluice__FetchReply *m =
+        (Sluice__FetchReply *)answer_unpack(&sluice__fetch_reply__descriptor, a->frame);
+    bool omitted = m != NULL && a->frame->payload_len == 0 && m->next_offset < m->end_offset;
+    if (omitted) {
+        if (f->options.from_horizon && m->next_offset > f->options.offset) {
+            f->options.offset = m->next_offset;
+            f->options.previous_ms = 0;
+        }
+        f->min_end = m->end_offset;
+        f->options.continued = true;
+        f->target = (struct target){.hint = f->node};
+        fetch_pause(f, 0);
+    }
+    sluice__fetch_reply__free_unpacked(m, NULL);
+    return omitted;
+}
+
+static void ignore_fetched(struct sluice_fetched *fetched, void *user)
+{
+    (void)fetched;
+    (void)user;
+}
+
+/* Reports the requested part of a follower's batches to the leader, which enforces the limit. */
+static void fetch_charge_leader(const struct sluice_fetch *f, const uint8_t *data, size_t len)
+{
+    uint64_t bytes = 0, left = f->options.max_records != 0 ? f->options.max_records : UINT32_MAX;
+    struct batch_header h;
+    for (size_t at = 0; at < len && batch_header_decode(&h, data + at, len - at, false, NULL) == 0;
+         at += h.total_len) {
+        uint64_t n = min_u64(batch_header_end(&h) - f->options.offset, h.record_count);
+        n = min_u64(n, left);
+        bytes += n > 0 ? batch_header_weight(&h) * n / h.record_count : 0;
+        left -= n;
+    }
+    const struct sluice_fetch_options o = {.stream_id = f->stream_id,
+                                           .max_bytes = (uint32_t)min_u64(bytes, UINT32_MAX),
+                                           .timeout_ms = CHARGE_TIMEOUT_MS,
+                                           .shared = true};
+    struct sluice_fetch *charge;
+    if (client_fetch_for(f->client, f->request.prefix, f->stream->name, f->shard, &o,
+                         ignore_fetched, NULL, &charge) == 0) {
+        charge->mode = SLUICE__READ_MODE__CHARGE;
+        charge->target = f->target;
+    }
+}
+
 static void fetch_take(struct sluice_fetch *f, const struct answer *a)
 {
     Sluice__FetchReply *m;
     const char *why = "";
-    int code = fetch_reply_check(a, f->stream_id, f->shard, f->options.offset, f->options.from_horizon, &m, &why);
+    if (f->mode == SLUICE__READ_MODE__WITHOUT_RECORDS && fetch_take_admission(f, a)) {
+        return;
+    }
+    bool nearby = f->mode == SLUICE__READ_MODE__NEARBY;
+    int code = fetch_reply_check(a, f->stream_id, f->shard, f->options.offset,
+                                 f->options.from_horizon && !nearby, &m, &why);
+    if (code != 0 && nearby) {
+        fetch_leave_zone(f, &(struct answer){.code = code, .leader_address = ""});
+        return;
+    }
     if (code == SLUICE_E_CORRUPT) {
         fetch_damaged(f, why);
         return;
@@ -186,6 +257,9 @@ static void fetch_take(struct sluice_fetch *f, const struct answer *a)
                                  .shard_created_s = m->shard_created_s, .closed = m->closed, .children = m->children, .n_children = m->n_children, .len = len, .tip_ms = m->tip_ms,
                                  .previous_ms = m->previous_ms,
                                  .data = len > 0 ? frame_take_payload(a->reader, a->frame) : NULL};
+    if (nearby && f->options.shared) {
+        fetch_charge_leader(f, out.data, len);
+    }
     out.len = f->options.extras ? len : batches_strip_extras(out.data, len);
     fetch_end(f, &out);
     sluice__fetch_reply__free_unpacked(m, NULL);
@@ -194,8 +268,12 @@ static void fetch_take(struct sluice_fetch *f, const struct answer *a)
 static void fetch_answered(struct request *q, const struct answer *a)
 {
     struct sluice_fetch *f = container_of(q, struct sluice_fetch, request);
-    if (a->code == 0) {
+    if (f->mode == SLUICE__READ_MODE__CHARGE) {
+        sluice_fetch_cancel(f); /* a retry could count the bytes twice */
+    } else if (a->code == 0) {
         fetch_take(f, a);
+    } else if (f->mode == SLUICE__READ_MODE__NEARBY && a->code != SLUICE_E_THROTTLED) {
+        fetch_leave_zone(f, a);
     } else if (a->code == SLUICE_E_CORRUPT) {
         fetch_damaged(f, a->message);
     } else if (a->code == SLUICE_E_THROTTLED && f->options.shared) {
@@ -225,9 +303,11 @@ static void fetch_pack(struct sluice_fetch *f)
     m.wait_ms = f->options.wait_ms;
     m.shared = f->options.shared;
     m.continued = f->options.continued;
-    m.from_horizon = f->options.from_horizon;
+    m.from_horizon = f->options.from_horizon && f->mode != SLUICE__READ_MODE__NEARBY;
     m.accepts = f->options.accepts;
-    m.mode = f->options.fresh ? SLUICE__READ_MODE__FRESH : SLUICE__READ_MODE__COMMITTED;
+    m.mode = f->mode;
+    m.min_end = f->min_end;
+    free(f->packed);
     f->packed = message_pack(&m.base, &f->request.packed_len);
     f->request.packed = f->packed;
 }
@@ -237,6 +317,27 @@ static bool fetch_map_fits(struct sluice_fetch *f)
 {
     const struct stream *s = f->stream;
     return s->known && (!f->incarnation_given || memcmp(f->stream_id, s->id, sizeof f->stream_id) == 0) && stream_shard(s, f->shard) != NULL;
+}
+
+/* Sets the node and the mode of the next attempt. A long poll goes straight to the zone's replica.
+ * Any other fetch must see all acknowledged records or obey the shared limits, so the leader admits
+ * it first. */
+static void fetch_choose_node(struct sluice_fetch *f)
+{
+    f->node = target_choose(&f->target, f->stream, f->shard, false);
+    if (f->mode == SLUICE__READ_MODE__FRESH || f->mode == SLUICE__READ_MODE__CHARGE) {
+        return;
+    }
+    struct node *nearby = f->skips_zone ? NULL : zone_choose(f->stream, f->shard, f->node);
+    bool needs_leader = f->options.shared || f->options.wait_ms == 0;
+    if (nearby == NULL || (needs_leader && nearby == f->node)) {
+        f->mode = SLUICE__READ_MODE__COMMITTED;
+    } else if (needs_leader && f->min_end == 0) {
+        f->mode = SLUICE__READ_MODE__WITHOUT_RECORDS;
+    } else {
+        f->mode = SLUICE__READ_MODE__NEARBY;
+        f->node = nearby;
+    }
 }
 
 static void fetch_try(struct sluice_fetch *f)
@@ -264,9 +365,12 @@ static void fetch_try(struct sluice_fetch *f)
             return;
         }
         memcpy(f->stream_id, f->stream->id, sizeof f->stream_id);
-        fetch_pack(f);
     }
-    f->node = target_choose(&f->target, f->stream, f->shard, false);
+    fetch_choose_node(f);
+    fetch_pack(f);
+    if (f->mode == SLUICE__READ_MODE__NEARBY && left > f->options.wait_ms) {
+        left -= (left - f->options.wait_ms) / 2; /* the rest is for the leader */
+    }
     f->request.timeout_ms = (uint32_t)min_u64(c->options.request_timeout_ms + f->options.wait_ms, left);
     if (f->node == NULL || request_send(f->node, &f->request) != 0) {
         stream_refresh(f->stream);
@@ -330,6 +434,7 @@ int client_fetch_for(struct sluice_client *c, struct blob *prefix, const char *s
     f->request = (struct request){.kind = FRAME_FETCH, .long_poll = f->options.wait_ms > 0, .done = fetch_answered};
     f->request.prefix = client_ref_prefix(c, prefix);
     f->target.turn = shard;
+    f->mode = o->fresh ? SLUICE__READ_MODE__FRESH : SLUICE__READ_MODE__COMMITTED;
     LIST_INSERT_HEAD(&c->fetches, f, others);
     f->stream = stream_get(c, stream);
     f->watch.changed = fetch_map_changed;

@@ -5,6 +5,7 @@
 #include <stdlib.h>
 
 #include "client/lib/client_impl.h"
+#include "client/lib/zone.h"
 #include "proto/hello_proof.h"
 #include "proto/iam.h"
 #include "proto/util/str.h"
@@ -78,6 +79,7 @@ uint8_t *hello_pack(const struct sluice_client *c, const struct env_conn *conn, 
     hello.extras = true;
     hello.front = c->front;
     hello.jobs = c->jobs;
+    hello.zone = c->zone != NULL ? c->zone->name : hello.zone;
     if (o->job != NULL) {
         hello.job = (char *)(uintptr_t)o->job;
         hello.job_account = o->job_account != NULL ? (char *)(uintptr_t)o->job_account : hello.job_account;

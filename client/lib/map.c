@@ -7,6 +7,7 @@
 
 #include "client/lib/client_impl.h"
 #include "client/lib/partitions.h"
+#include "client/lib/zone.h"
 #include "proto/compaction.h"
 #include "proto/internal_stream.h"
 #include "proto/util/backoff.h"
@@ -32,6 +33,7 @@ static void stream_free(struct stream *s)
     env_timer_close(&s->timer);
     shards_free(s->shards, s->n_shards);
     free(s->partitions);
+    free(s->zone_nodes);
     free(s->name);
     free(s);
 }
@@ -211,6 +213,7 @@ static const char *map_take(struct stream *s, const Sluice__StreamReply *reply)
     s->shards = shards;
     s->n_shards = info->n_shards;
     partitions_update(s, info);
+    zone_update_nodes(s, reply);
     memcpy(s->id, info->id.data, sizeof s->id);
     s->known = true;
     for (size_t i = 0; i < reply->n_nodes; i++) {

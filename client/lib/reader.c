@@ -13,6 +13,7 @@
 #include "client/lib/client_impl.h"
 #include "client/lib/compacted.h"
 #include "client/lib/unpack.h"
+#include "client/lib/zone.h"
 #include "proto/util/lower_bound.h"
 
 enum {
@@ -71,6 +72,8 @@ struct sluice_reader {
     struct env_timer timer;
     uint64_t due_ns;         /* when it was to run */
     struct env_task task;
+    bool nearby, skips_zone; /* `node` was chosen by zone_choose(); it is not until a fetch works */
+    uint64_t min_end;        /* the shard's end in the last position reply */
 };
 
 static void reader_step(struct sluice_reader *r);
@@ -187,6 +190,10 @@ static void pack(struct ask *q)
         m.accepts = UNPACK_ACCEPTS;
         m.wait_ms = r->options.no_follow || !r->answered ? 0 : r->options.wait_ms; /* the first answer tells how far the shard goes: at once */
         m.mode = r->options.fresh ? SLUICE__READ_MODE__FRESH : SLUICE__READ_MODE__COMMITTED;
+        if (r->nearby) {
+            m.mode = SLUICE__READ_MODE__NEARBY;
+            m.min_end = r->min_end;
+        }
         /* A bound saves the pass that measures the message: a number takes at most 12 bytes. */
         q->packed = xmalloc(id.len + 12 * (size_t)sluice__fetch__descriptor.n_fields);
         q->request.packed_len = sluice__fetch__pack(&m, q->packed);
@@ -227,6 +234,10 @@ static void reader_ask(struct sluice_reader *r)
     bool any = r->options.spread && r->state == READER_FETCH;
     r->node = r->state == READER_FETCH ? damage_elsewhere(&r->damage, &r->target, r->stream, r->shard) : NULL;
     r->node = r->node != NULL ? r->node : target_choose(&r->target, r->stream, r->shard, any);
+    bool may_use_zone = r->state == READER_FETCH && !r->options.fresh && !r->skips_zone;
+    struct node *nearby = may_use_zone ? zone_choose(r->stream, r->shard, r->node) : NULL;
+    r->nearby = nearby != NULL;
+    r->node = r->nearby ? nearby : r->node;
     pack(r->ask);
     if (r->node == NULL || request_send(r->node, &r->ask->request) != 0) {
         if (out_of_time(r)) {
@@ -248,6 +259,9 @@ static void reader_coming(struct request *q, const struct frame *f)
     }
     if (q != &r->ask->request || r->paused || r->options.fresh || r->n_chunks > 0) {
         return;
+    }
+    if (!r->nearby && zone_choose(r->stream, r->shard, r->node) != NULL) {
+        return; /* the next fetch returns to the zone */
     }
     Sluice__FetchReply *m = (Sluice__FetchReply *)answer_unpack(&sluice__fetch_reply__descriptor, f);
     if (m == NULL) {
@@ -373,6 +387,13 @@ static void reader_retry(struct sluice_reader *r, const struct answer *a)
     reader_pause_ms(r, target_pause_ms(&r->target, c->env, r->failures++, a));
 }
 
+static void reader_leave_zone(struct sluice_reader *r, const struct answer *a)
+{
+    zone_report_failure(&r->target, r->stream, r->shard, r->node, a);
+    r->skips_zone = true;
+    reader_pause_ms(r, 0);
+}
+
 static void reader_damaged(struct sluice_reader *r, const char *why)
 {
     if (damage_everywhere(&r->damage, r->stream, r->shard, r->node)) {
@@ -409,6 +430,10 @@ static void take_fetch(struct sluice_reader *r, const struct answer *a)
     if (code != 0) {
         cancel_ahead(r);
     }
+    if (code != 0 && r->nearby) {
+        reader_leave_zone(r, &(struct answer){.code = code, .leader_address = ""});
+        return;
+    }
     if (code == SLUICE_E_EXPIRED) {
         reader_expired(r, why);
         return;
@@ -433,6 +458,8 @@ static void take_fetch(struct sluice_reader *r, const struct answer *a)
     target_learn(&r->target, r->stream, r->shard, r->node, NULL);
     r->starting = r->starting && a->frame->payload_len == 0;
     r->answered = true;
+    r->skips_zone = false;
+    r->min_end = 0;
     struct chunk *k = xcalloc(1, sizeof *k);
     *k = (struct chunk){.len = a->frame->payload_len, .end_offset = m->end_offset, .next_offset = m->next_offset,
                         .millis_behind = m->millis_behind, .shard_created_s = m->shard_created_s};
@@ -475,6 +502,7 @@ static void take_position(struct sluice_reader *r, const struct answer *a)
         return;
     }
     uint64_t offset = m->offset;
+    r->min_end = m->end_offset;
     r->previous_ms = m->previous_ms;
     if (r->state == READER_POSITION) {
         r->warning = compacted_get_warning(r->stream, r->position.kind, m);
@@ -509,6 +537,8 @@ static void reader_answered(struct request *q, const struct answer *a)
         take_fetch(r, a);
     } else if (a->code == 0) {
         take_position(r, a);
+    } else if (r->nearby && a->code != SLUICE_E_THROTTLED) {
+        reader_leave_zone(r, a);
     } else if (a->code == SLUICE_E_CORRUPT) {
         reader_damaged(r, a->message);
     } else if (a->code == SLUICE_E_EXPIRED && r->state == READER_FETCH) {

@@ -9,6 +9,7 @@
 #include <stdlib.h>
 
 #include "client/lib/client_impl.h"
+#include "client/lib/zone.h"
 
 enum {
     CREDIT_DEFAULT = 1 << 20, HEARTBEAT_DEFAULT_MS = 5000,
@@ -52,6 +53,11 @@ struct sluice_subscription {
     bool started, pushed_any, asking, closing;
     struct env_timer timer;
     struct env_task task;
+    /* With a follower in the client's zone, `request` is only the claim (Subscribe.part). */
+    struct node *feed_node;
+    struct request feed;
+    uint8_t *feed_packed;
+    bool skips_zone; /* until the leader has pushed */
 };
 
 static void step(struct sluice_subscription *s);
@@ -62,10 +68,12 @@ static void answered(struct request *q, const struct answer *a);
 /* The leader need not push any more. */
 static void leave(struct sluice_subscription *s)
 {
+    Sluice__Credit m = SLUICE__CREDIT__INIT;
+    m.end = true;
+    request_note(&s->feed, FRAME_CREDIT, &m.base);
+    request_cancel(&s->feed);
     if (request_active(&s->request) && s->request.kind == FRAME_SUBSCRIBE) {
         s->perhaps = s->perhaps || s->request.written;
-        Sluice__Credit m = SLUICE__CREDIT__INIT;
-        m.end = true;
         request_note(&s->request, FRAME_CREDIT, &m.base);
     }
     request_cancel(&s->request);
@@ -95,6 +103,7 @@ static void run_task(struct env_task *t)
     } else if (!s->asking) { /* else when that came back */
         free(s->consumer);
         free(s->sequence);
+        free(s->feed_packed);
         free(s->packed);
         blob_release(s->prefix);
         free(s);
@@ -146,8 +155,30 @@ static void retry(struct sluice_subscription *s, const struct answer *a)
     pause_ms(s, target_pause_ms(&s->target, c->env, s->failures++, a));
 }
 
+static void leave_zone(struct sluice_subscription *s, int code)
+{
+    struct target unused = {0}; /* the leader is known, since it has the claim */
+    zone_report_failure(&unused, s->stream, s->shard, s->feed_node,
+                        &(struct answer){.code = code, .leader_address = ""});
+    s->skips_zone = true;
+    leave(s);
+    pause_ms(s, 0);
+}
+
+/* Returns the follower that should push the records instead of s->node, or NULL. */
+static struct node *choose_feed(struct sluice_subscription *s)
+{
+    bool may_use_zone = s->state == SUBSCRIPTION_SUBSCRIBE && !s->skips_zone;
+    struct node *n = may_use_zone ? zone_choose(s->stream, s->shard, s->node) : NULL;
+    return n != s->node ? n : NULL;
+}
+
 static void damaged(struct sluice_subscription *s, const char *why)
 {
+    if (s->feed_node != NULL) {
+        leave_zone(s, SLUICE_E_CORRUPT);
+        return;
+    }
     if (++s->damaged >= DAMAGE_MAX) {
         end(s, SLUICE_E_CORRUPT, why, NULL);
         return;
@@ -188,7 +219,7 @@ void sluice_subscription_credit(struct sluice_subscription *s, uint64_t bytes)
         Sluice__Credit m = SLUICE__CREDIT__INIT;
         m.bytes = s->to_tell;
         s->to_tell = 0;
-        request_note(&s->request, FRAME_CREDIT, &m.base);
+        request_note(s->feed_node != NULL ? &s->feed : &s->request, FRAME_CREDIT, &m.base);
     }
 }
 
@@ -232,8 +263,13 @@ static void take_reply(struct sluice_subscription *s, const struct answer *a)
     sluice__subscribe_reply__free_unpacked(m, NULL);
     good(s);
     s->not_found = 0;
-    s->subscribed = s->perhaps = true;
+    s->perhaps = true;
+    s->subscribed = s->feed_node == NULL; /* credit waits for the feed's reply */
     s->request.timeout_ms = 3 * s->options.heartbeat_ms + 1000;
+    if (s->feed_node != NULL && !request_active(&s->feed) &&
+        request_send(s->feed_node, &s->feed) != 0) {
+        leave_zone(s, SLUICE_E_NO_CONNECTION);
+    }
     if (!s->started) {
         s->started = true;
         if (s->options.started != NULL) {
@@ -258,9 +294,13 @@ static void push_ended(struct sluice_subscription *s, const Sluice__Push *m)
     }
 }
 
-static void deliver(struct sluice_subscription *s, const Sluice__Push *m, const struct answer *a)
+static void deliver(struct sluice_subscription *s, Sluice__Push *m, const struct answer *a)
 {
     size_t len = a->frame->payload_len;
+    if (s->feed_node != NULL) { /* the follower may not have reached the position yet */
+        m->end_offset = max_u64(m->end_offset, s->end_offset);
+        m->previous_ms = len > 0 ? m->previous_ms : s->previous_ms;
+    }
     struct sluice_pushed p = {.offset = s->next_offset, .next_offset = m->next_offset, .end_offset = m->end_offset, .millis_behind = m->millis_behind,
                               .shard_created_s = s->shard_created_s, .len = len, .previous_ms = m->previous_ms};
     uint8_t *data = len > 0 ? frame_take_payload(a->reader, a->frame) : NULL;
@@ -282,9 +322,18 @@ static void deliver(struct sluice_subscription *s, const Sluice__Push *m, const 
     }
 }
 
-static void take_push(struct sluice_subscription *s, const struct answer *a)
+static void take_push(struct sluice_subscription *s, struct request *q, const struct answer *a)
 {
     Sluice__Push *m = (Sluice__Push *)answer_unpack(&sluice__push__descriptor, a->frame);
+    if (m != NULL && s->feed_node != NULL && (q != &s->feed || m->ended != 0)) {
+        if (q == &s->feed) {
+            leave_zone(s, (int)m->ended);
+        } else if (m->ended != 0) {
+            push_ended(s, m);
+        }
+        sluice__push__free_unpacked(m, NULL);
+        return;
+    }
     if (m == NULL || !s->subscribed) {
         if (m != NULL) {
             sluice__push__free_unpacked(m, NULL);
@@ -310,7 +359,7 @@ static void take_push(struct sluice_subscription *s, const struct answer *a)
     s->damage_ns = 0;
     s->good_ns = client_now_ns(s->client);
     if (m->closed) { /* the last one: nothing is to be told to the leader any more */
-        request_cancel(&s->request);
+        request_cancel(q);
         s->subscribed = false;
     }
     if (!m->closed || a->frame->payload_len > 0) {
@@ -318,6 +367,11 @@ static void take_push(struct sluice_subscription *s, const struct answer *a)
     }
     if (m->closed && s->state != SUBSCRIPTION_ENDED) {
         end(s, 0, "", m);
+    }
+    s->skips_zone = false;
+    if (s->feed_node == NULL && choose_feed(s) != NULL) {
+        leave(s);
+        pause_ms(s, 0);
     }
     sluice__push__free_unpacked(m, NULL);
 }
@@ -361,7 +415,21 @@ static void answered(struct request *q, const struct answer *a)
     } else if (a->frame->kind == FRAME_SUBSCRIBE_REPLY) {
         take_reply(s, a);
     } else {
-        take_push(s, a);
+        take_push(s, q, a);
+    }
+}
+
+static void on_feed_reply(struct request *q, const struct answer *a)
+{
+    struct sluice_subscription *s = container_of(q, struct sluice_subscription, feed);
+    if (a->code != 0) {
+        leave_zone(s, a->code);
+    } else if (a->frame->kind == FRAME_SUBSCRIBE_REPLY) {
+        q->timeout_ms = s->request.timeout_ms;
+        s->subscribed = true;
+        sluice_subscription_credit(s, 0);
+    } else {
+        take_push(s, q, a);
     }
 }
 
@@ -468,17 +536,26 @@ static void pack(struct sluice_subscription *s)
         m.accepts = s->options.accepts;
         s->debt = s->unread >= s->options.credit ? s->unread + 1 - s->options.credit : 0;
         s->to_tell = 0;
-        s->packed = message_pack(&m.base, &s->request.packed_len);
         s->request.kind = FRAME_SUBSCRIBE;
         s->request.subscribes = true;
+        if (s->feed_node != NULL) {
+            m.part = SLUICE__SUBSCRIBE__PART__FEED;
+            free(s->feed_packed);
+            s->feed = s->request;
+            s->feed.done = on_feed_reply;
+            s->feed.packed = s->feed_packed = message_pack(&m.base, &s->feed.packed_len);
+            m.part = SLUICE__SUBSCRIBE__PART__CLAIM;
+        }
+        s->packed = message_pack(&m.base, &s->request.packed_len);
     }
     s->request.packed = s->packed;
 }
 
 static void ask(struct sluice_subscription *s)
 {
-    pack(s);
     s->node = target_choose(&s->target, s->stream, s->shard, false);
+    s->feed_node = choose_feed(s);
+    pack(s);
     if (s->node != NULL && request_send(s->node, &s->request) == 0) {
         return;
     }

@@ -85,7 +85,7 @@ int front_subscription_open(struct front_client *c, const char *stream, uint32_t
 enum front_shard_route {
     /* The shard's leader. A request without a payload follows up to three NOT_LEADER hints. */
     FRONT_ROUTE_LEADER,
-    /* This node's replica if it has one, and otherwise like FRONT_ROUTE_LEADER. */
+    /* This node's replica, or else one in its zone, and otherwise like FRONT_ROUTE_LEADER. */
     FRONT_ROUTE_NEAREST,
     /* Only the node in front_shard_request.node. */
     FRONT_ROUTE_NODE

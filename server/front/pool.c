@@ -106,6 +106,9 @@ static int open_connections(struct lane *l, bool for_node, struct sluice_client 
                                             .user = l};
     int code = client_open_in_node(l->env, &o, !for_node, attach_transport, out);
     free(list);
+    if (code == 0) {
+        sluice_client_set_zone(*out, lane_get_zone(l));
+    }
     return code;
 }
 

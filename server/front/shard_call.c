@@ -285,7 +285,10 @@ static uint32_t choose_node(const struct front_shard_call *call,
         routes_name(&l->routes, call->stream_id, call->shard) != NULL) {
         return l->node->identity.node_id;
     }
-    return front_shard_leader(call->client, call->stream_id, call->shard);
+    uint32_t in_zone = request->route == FRONT_ROUTE_NEAREST
+                           ? front_find_replica_in_zone(l, call->stream_id, call->shard)
+                           : 0;
+    return in_zone != 0 ? in_zone : front_shard_leader(call->client, call->stream_id, call->shard);
 }
 
 struct front_shard_call *front_shard_call(struct front_client *c,

@@ -1,6 +1,7 @@
 /* See shard_route.h. */
 #include "server/front/shard_route.h"
 
+#include "raft/links.h"
 #include "server/lane/leader_hints.h"
 #include "server/shard/shard.h"
 
@@ -31,6 +32,22 @@ uint32_t front_router_leader(const struct front_router *r, const uint8_t stream_
         return hint->node;
     }
     return lane_shard_leader(l, s);
+}
+
+uint32_t front_find_replica_in_zone(const struct lane *l, const uint8_t stream_id[16],
+                                    uint32_t shard)
+{
+    const char *zone = lane_get_zone(l);
+    const struct map_shard *s =
+        zone[0] != '\0' && l->groups != NULL ? find_in_map(l, stream_id, shard) : NULL;
+    for (unsigned i = 0; s != NULL && i < s->n_replicas; i++) {
+        const struct map_node *node = cluster_map_node(l->map, s->replicas[i].node);
+        if (node != NULL && node->id != l->node->identity.node_id && !s->replicas[i].joining &&
+            strcmp(node->zone, zone) == 0 && links_peer_up(groups_links(l->groups), node->id)) {
+            return node->id;
+        }
+    }
+    return 0;
 }
 
 void front_router_set_leader(struct front_router *r, const uint8_t stream_id[16], uint32_t shard,

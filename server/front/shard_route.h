@@ -20,6 +20,9 @@ struct front_router {
 /* Returns the shard's most likely leader, or 0 if no replica is known. */
 uint32_t front_router_leader(const struct front_router *r, const uint8_t stream_id[16],
                              uint32_t shard);
+/* Returns another reachable node in this node's zone that has a replica of the shard, or 0. */
+uint32_t front_find_replica_in_zone(const struct lane *l, const uint8_t stream_id[16],
+                                    uint32_t shard);
 /* Records that `node` leads the shard. */
 void front_router_set_leader(struct front_router *r, const uint8_t stream_id[16], uint32_t shard,
                              uint32_t node);

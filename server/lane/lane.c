@@ -158,3 +158,10 @@ void lane_status_changed(struct lane *l)
         env_timer_start_ms(&l->status_timer, STATUS_GATHER_MS + l->n_shards / STATUS_GATHER_SHARDS);
     }
 }
+
+const char *lane_get_zone(const struct lane *l)
+{
+    const struct map_node *own =
+        l->map != NULL ? cluster_map_node(l->map, l->node->identity.node_id) : NULL;
+    return own != NULL && own->zone[0] != '\0' ? own->zone : l->node->settings.zone;
+}

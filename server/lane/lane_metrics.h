@@ -158,7 +158,9 @@
       "Times that a subscription pattern skipped a topic because matching took too many steps.") \
     X(store_cache_bytes, "store_cache_bytes", "gauge", \
       "Memory used by data read from the object store.") \
-    X(memory_bytes, "memory_bytes", "gauge", "Memory in use that counts toward the memory setting.")
+    X(memory_bytes, "memory_bytes", "gauge", "Memory in use that counts toward the memory setting.") \
+    X(read_cross_zone_bytes_total, "read_cross_zone_bytes_total", "counter", \
+      "Bytes of records sent to readers in another zone. Readers without a zone are not counted.")
 /* clang-format on */
 
 enum {

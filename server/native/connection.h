@@ -85,6 +85,7 @@ struct connection {
     unsigned to_lane;
     struct connection_relay *relay; /* the connection onward, if this one is relayed; or NULL */
     bool told_links;              /* links_incoming(open) was said */
+    bool other_zone;              /* the client and this node are in different zones */
 };
 
 void connection_accept(struct lane *l);

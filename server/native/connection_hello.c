@@ -374,6 +374,8 @@ void connection_admit_client(struct connection *c, const Sluice__Hello *m, uint6
     c->front = m->front;
     c->jobs = m->jobs;
     c->strip_extras = !m->extras;
+    const char *zone = lane_get_zone(c->lane);
+    c->other_zone = m->zone[0] != '\0' && zone[0] != '\0' && strcmp(m->zone, zone) != 0;
     code = code == 0 && m->job[0] != '\0' ? act(c, m, why) : code;
     if (code == 0 && !c->local && !admission_take(c->lane, &c->caller, &c->slot, why)) {
         code = SLUICE_E_BUSY;

@@ -2,6 +2,7 @@
 #include <string.h>
 
 #include "proto/base.h"
+#include "server/native/connection.h"
 #include "server/native/unpack_buffer.h"
 #include "server/shard/shard.h"
 #include "sluice.pb-c.h"
@@ -20,9 +21,19 @@ void request_fetch(struct request *r, const struct frame *f)
     r->shard = m->shard;
     r->accepts = m->accepts;
     r->log_only = m->log_only;
-    r->u.fetch = (struct fetch){ .offset = m->offset, .max_bytes = m->max_bytes, .wait_ms = (uint32_t)min_u64(m->wait_ms, SHARD_WAIT_MAX_MS),
-                                 .max_records = m->max_records, .fresh = m->mode == SLUICE__READ_MODE__FRESH, .shared = m->shared, .continued = m->continued,
-                                 .from_horizon = m->from_horizon, .previous_ms = m->previous_ms };
+    struct fetch *fetch = &r->u.fetch; /* it is large, and already zeroed */
+    fetch->offset = m->offset;
+    fetch->previous_ms = m->previous_ms;
+    fetch->min_end = m->min_end;
+    fetch->max_bytes = m->max_bytes;
+    fetch->max_records = m->max_records;
+    fetch->wait_ms = (uint32_t)min_u64(m->wait_ms, SHARD_WAIT_MAX_MS);
+    fetch->mode = m->mode;
+    fetch->fresh = m->mode == SLUICE__READ_MODE__FRESH;
+    fetch->shared = m->shared;
+    fetch->continued = m->continued;
+    fetch->from_horizon = m->from_horizon;
+    fetch->other_zone = r->conn != NULL && r->conn->other_zone;
     unpack_buffer_end(&buffer, m);
     request_to_shard(r, shard_fetch);
 }

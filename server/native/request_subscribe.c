@@ -41,6 +41,9 @@ void request_subscribe(struct request *r, const struct frame *f)
                                          .previous_ms = m->previous_ms,
                                          .heartbeat_ms = (uint32_t)max_u64(min_u64(m->heartbeat_ms != 0 ? m->heartbeat_ms : 5000, SHARD_PUSH_HEARTBEAT_MAX_MS),
                                                                            SHARD_PUSH_HEARTBEAT_MIN_MS) };
+    r->u.subscribe.is_claim = m->part == SLUICE__SUBSCRIBE__PART__CLAIM;
+    r->u.subscribe.is_feed = m->part == SLUICE__SUBSCRIBE__PART__FEED;
+    r->u.subscribe.other_zone = c->other_zone;
     memcpy(r->u.subscribe.subscriber, m->subscriber.data, 16);
     sluice__subscribe__free_unpacked(m, NULL);
     id_table_put(&c->subscriptions, r->correlation, r);

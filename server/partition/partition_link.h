@@ -22,6 +22,7 @@ struct partition_link {
     uint32_t partition;
     struct front_shard_call *call; /* in flight, or NULL */
     partition_link_cb cb;
+    bool in_zone; /* the reader has chosen this node for its zone, not as the leader */
 };
 
 struct partition_link partition_link_make(struct lane *l, struct front_client *client,

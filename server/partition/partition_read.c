@@ -40,6 +40,9 @@ static void send_fetch(struct partition_read *read, const struct map_shard *shar
     m.offset = offset;
     m.max_bytes = (uint32_t)max_u64(read->max_bytes, 1);
     m.wait_ms = read->wait_ms;
+    if (read->link.in_zone) {
+        m.mode = SLUICE__READ_MODE__NEARBY;
+    }
     m.accepts = BATCH_ACCEPTS_SPARSE | BATCH_ACCEPTS_ZSTD | read->accepts;
     const struct front_shard_request request = {.kind = FRAME_FETCH,
                                                 .message = &m.base,

@@ -59,6 +59,9 @@ struct fetch {
     bool timer_ready;
     LIST_ENTRY(request) waiters;
     struct shard_batches batches; /* the answer's */
+    uint64_t min_end;             /* proto/sluice.proto */
+    uint32_t mode;                /* ReadMode */
+    bool other_zone;              /* as in its connection */
 };
 
 /* A subscription's request goes back and forth between its shard and its connection: each push is an answer, and when it was written the request returns. */
@@ -69,6 +72,8 @@ struct subscribe {
     uint8_t subscriber[16];
     bool resumed;
     struct subscription *it;      /* server/shard/shard_push.c; the shard's lane's */
+    bool is_claim, is_feed;       /* Subscribe.part */
+    bool other_zone;              /* as in its connection */
 };
 
 /* A FENCE (server/shard/shard_fence.c). */

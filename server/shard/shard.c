@@ -151,6 +151,7 @@ static int sink_restore(void *arg, const void *data, uint32_t len, bool local)
     }
     if (!local) {
         shard_fetch_wake(s);
+        shard_push_wake(s);
     }
     return 0;
 }

@@ -223,6 +223,8 @@ void shard_fetch_reject(struct shard *s, int code);
 void shard_fetch_cancel(struct shard *s, uint64_t connection, uint64_t correlation);
 /* How long ago the record at `offset` arrived; 0 at the end. */
 uint64_t shard_millis_behind(const struct shard *s, uint64_t offset);
+/* Returns true if a reader in this replica's zone is better served by the leader. */
+bool shard_lags_leader(const struct shard *s);
 /* shard_push.c */
 void shard_subscribe(struct shard *s, struct request *r);
 void shard_push_wake(struct shard *s);                /* records or a close were applied, or it is ready again */

@@ -18,6 +18,7 @@
 
 enum { TIP_SLACK_MS = 1000 };
 enum { RECHECK_MS = 1000 }; /* a replica can become stale while a fetch waits (F28) */
+enum { LAG_MIN_MS = 1000, LAG_HEARTBEATS = 4, CATCH_UP_MS = 500, CATCH_UP_POLL_MS = 5 };
 
 static void step(struct shard *s, struct request *r, bool may_wait);
 
@@ -220,6 +221,9 @@ static void read_done(struct shard_batches *b)
     s->read_bytes += read->bytes;
     s->read_records += records;
     m->fetch_bytes_total += read->bytes;
+    if (r->u.fetch.other_zone) {
+        m->read_cross_zone_bytes_total += read->bytes;
+    }
     m->fetch_records_total += records;
     metrics_observe(&m->fetch_latency, env_now_ns(s->lane->env) - r->arrived_ns);
     end_timer(r);
@@ -240,6 +244,10 @@ static void read_done(struct shard_batches *b)
 static void start_read(struct shard *s, struct request *r)
 {
     struct fetch *f = &r->u.fetch;
+    if (f->mode == SLUICE__READ_MODE__WITHOUT_RECORDS) {
+        answer_empty(s, r);
+        return;
+    }
     if (shard_batches_read(&f->batches, r->conn_id, f->offset, wanted_bytes(f), limit_from(s, f, f->offset)) == SHARD_BATCHES_NO_MEMORY) {
         fail(s, r, SLUICE_E_MEMORY, NULL, 0);
     }
@@ -248,6 +256,10 @@ static void start_read(struct shard *s, struct request *r)
 static void start_compacted_read(struct shard *s, struct request *r)
 {
     struct fetch *f = &r->u.fetch;
+    if (f->mode == SLUICE__READ_MODE__WITHOUT_RECORDS) {
+        answer_empty(s, r);
+        return;
+    }
     f->batches.from_horizon = f->from_horizon;
     if (shard_compacted_read(&f->batches, r->conn_id, f->offset, wanted_bytes(f), f->max_records) ==
         SHARD_BATCHES_NO_MEMORY) {
@@ -276,6 +288,30 @@ static void resume_step(void *arg)
     step(r->shard_at, r, true);
 }
 
+bool shard_lags_leader(const struct shard *s)
+{
+    uint64_t limit_ms = max_u64(LAG_MIN_MS, LAG_HEARTBEATS * s->lane->settings.heartbeat_ms);
+    return s->lane->withdrawn || !s->state.opened || !group_joined(s->group) ||
+           group_contact_age_ms(s->group) > min_u64(limit_ms, SHARD_STALE_MS);
+}
+
+/* Returns true if a follower can serve a NEARBY fetch now. Otherwise it fails or waits. */
+static bool check_follower(struct shard *s, struct request *r)
+{
+    struct fetch *f = &r->u.fetch;
+    bool lags = shard_lags_leader(s);
+    if (!lags && s->state.next >= max_u64(f->offset, f->min_end)) {
+        return true;
+    }
+    uint64_t waited_ms = (env_now_ns(s->lane->env) - r->arrived_ns) / 1000000;
+    if (lags || waited_ms >= CATCH_UP_MS || !start_waiting(s, r)) {
+        fail(s, r, SLUICE_E_STALE, "this replica is behind the shard's leader", leader_node(s));
+    } else {
+        env_timer_start_ms(&f->timer, CATCH_UP_POLL_MS);
+    }
+    return false;
+}
+
 static void step(struct shard *s, struct request *r, bool may_wait)
 {
     struct fetch *f = &r->u.fetch;
@@ -285,6 +321,9 @@ static void step(struct shard *s, struct request *r, bool may_wait)
         return;
     }
     if (shard_answer_if_stale(s, r) || !shard_offset_ready(s, f->offset, resume_step, r)) {
+        return;
+    }
+    if (f->mode == SLUICE__READ_MODE__NEARBY && !s->ready && !check_follower(s, r)) {
         return;
     }
     bool lost = shard_position_is_lost(s, f->offset, f->previous_ms);
@@ -365,6 +404,12 @@ void shard_fetch(struct shard *s, struct request *r)
     }
     struct fetch *f = &r->u.fetch;
     if (f->shared) {
+        if (f->mode == SLUICE__READ_MODE__CHARGE) {
+            quota_take(&s->read_payload, min_u64(f->max_bytes, SHARD_FETCH_BYTES_MAX),
+                       env_now_ms(s->lane->env));
+            answer_empty(s, r);
+            return;
+        }
         f->max_records = f->max_records != 0 ? (uint32_t)min_u64(f->max_records, SHARD_SHARED_RECORDS_MAX) : SHARD_SHARED_RECORDS_MAX;
         if (!f->continued && !shard_shared_read_ok(s, r, &s->read_calls)) {
             return;

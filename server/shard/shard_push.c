@@ -22,6 +22,8 @@
 #include "server/tiering/shard/tier_guard.h"
 #include "sluice.pb-c.h"
 
+enum { FEED_RECHECK_MS = 500 }; /* a follower can fall behind while its subscriber waits */
+
 /* A consumer's place at this shard. It stays when the subscription has ended: for the 5 s rule, the rate and the order of subscribers. */
 struct push_place {
     struct push_place *next;
@@ -53,6 +55,7 @@ struct subscription {
     const char *why;
     uint32_t leader;
     uint64_t quota_turn_ms;         /* its user's quota delays it until then */
+    bool is_claim, is_feed;         /* Subscribe.part */
 };
 
 static void step(struct subscription *u);
@@ -125,7 +128,7 @@ static void fill(const struct subscription *u, Sluice__Push *m)
     m->millis_behind = u->arrival_ms != 0
                            ? shard_compacted_millis_behind(s, u->offset, u->arrival_ms)
                            : shard_millis_behind(s, u->offset);
-    if (u->end == 0 && shard_shows_closed(s) && u->offset >= s->state.next) {
+    if (u->end == 0 && shard_shows_closed(s) && u->offset >= s->state.next && !u->is_claim) {
         m->closed = true;
         m->children = s->state.children;
         m->n_children = s->state.n_children;
@@ -190,6 +193,9 @@ static void read_done(struct shard_batches *b)
     s->read_bytes += read->bytes;
     s->read_records += records;
     s->lane->metrics.push_bytes_total += read->bytes;
+    if (u->request->u.subscribe.other_zone) {
+        s->lane->metrics.read_cross_zone_bytes_total += read->bytes;
+    }
     s->lane->metrics.push_records_total += records;
     Sluice__Push m = SLUICE__PUSH__INIT;
     fill(u, &m);
@@ -260,8 +266,16 @@ static void step(struct subscription *u)
     }
     uint64_t now = env_now_ms(s->lane->env), wait_ms = u->heartbeat_ms;
     bool serving = s->ready && s->phase == SHARD_RUNNING;
+    if (u->is_feed && s->phase == SHARD_RUNNING) {
+        if (shard_lags_leader(s)) {
+            end(u, SLUICE_E_STALE, NULL);
+            return;
+        }
+        serving = true;
+        wait_ms = min_u64(wait_ms, FEED_RECHECK_MS);
+    }
     group_note_reader(s->group);
-    if (serving && !shard_batches_waits(&u->batches)) {
+    if (serving && !u->is_claim && !shard_batches_waits(&u->batches)) {
         bool below_log = u->offset < shard_first_readable(s);
         if (below_log && !shard_compacted_serves(s, u->request)) {
             end(u, SLUICE_E_EXPIRED, NULL);
@@ -378,6 +392,8 @@ static void begin(struct shard *s, struct request *r)
     u->id = q->id;
     u->consumer = q->consumer;
     u->offset = q->offset;
+    u->is_claim = q->is_claim;
+    u->is_feed = q->is_feed;
     u->credit = (int64_t)min_u64(q->credit, SHARD_PUSH_CREDIT_MAX);
     u->heartbeat_ms = q->heartbeat_ms;
     u->pushed_ms = now;
@@ -422,7 +438,7 @@ static void take(struct shard *s, struct request *r)
         request_error(r, SLUICE_E_EXPIRED, NULL, 0, 0);
         return;
     }
-    int code = may_take(place_of(s, q->consumer), q, env_now_ms(l->env));
+    int code = q->is_feed ? 0 : may_take(place_of(s, q->consumer), q, env_now_ms(l->env));
     if (code != 0) {
         const char *why =
             code == SLUICE_E_IN_USE
@@ -475,6 +491,14 @@ void shard_subscribe(struct shard *s, struct request *r)
 {
     r->shard_at = s;
     if (!shard_request_ok(s, r)) {
+        return;
+    }
+    if (r->u.subscribe.is_feed) { /* the leader has checked the position and the subscriber */
+        if (s->leading || s->phase != SHARD_RUNNING || shard_lags_leader(s)) {
+            shard_not_leader(s, r);
+        } else if (shard_index_ready(s, r->u.subscribe.offset, 0, resume_subscribe, r)) {
+            take(s, r);
+        }
         return;
     }
     if (!s->ready || !s->state.opened || s->phase != SHARD_RUNNING) {

@@ -3,6 +3,7 @@
 #include "proto/internal_stream.h"
 #include "server/kafka/connection.h"
 #include "server/kafka/fetch/fetch_impl.h"
+#include "server/kafka/fetch/fetch_zone.h"
 #include "server/kafka/fetch/read_ahead.h"
 #include "server/kafka/handlers.h"
 #include "server/lane/traffic.h"
@@ -104,6 +105,7 @@ static void send_response(struct kafka_fetch *f, bool timed_out)
         c->metrics->fetch_out_of_range_total += p->out->error_code == KAFKA_E_OFFSET_OUT_OF_RANGE;
         if (p->out->records.len > 0) {
             served = p;
+            c->lane->metrics.read_cross_zone_bytes_total += f->other_zone ? p->out->records.len : 0;
             fetch_codecs_note_response(p);
         }
         if (p->skipped) {
@@ -282,6 +284,7 @@ static void add_topic(struct kafka_fetch *f, struct kafka_topic *topic,
         p->read.offset = p->encoder.next_offset = (uint64_t)wanted->fetch_offset;
         p->read.link = partition_link_make(call->lane, kafka_call_shards(call), topic->id,
                                            (uint32_t)wanted->partition);
+        p->read.link.in_zone = f->in_zone;
         fetch_codecs_choose(p);
         TAILQ_INSERT_TAIL(&f->lists[PARTITION_DONE], p, same_state);
     }
@@ -324,6 +327,9 @@ static void queue_partition(struct kafka_fetch *f, struct fetch_partition *p)
         fetch_fail_partition(p, error != 0 ? error : (int16_t)KAFKA_E_OFFSET_OUT_OF_RANGE);
         return;
     }
+    if (f->other_zone && fetch_zone_redirect(p)) {
+        return;
+    }
     bool waits = f->min_bytes > 0 && f->deadline_ms > f->began_ms;
     struct fetch_watch *w = waits ? fetch_watch_find(f->connection, &p->read) : NULL;
     if (w != NULL) {
@@ -354,6 +360,7 @@ static void on_fetch_topics(struct kafka_call *call, void *user)
     for (unsigned i = 0; i < PARTITION_STATES; i++) {
         TAILQ_INIT(&f->lists[i]);
     }
+    fetch_zone_classify(f);
     KAFKA_ARRAY(call, response, responses, request->n_topics);
     for (int32_t i = 0; i < request->n_topics; i++) {
         add_topic(f, &f->topics[i], &request->topics[i], &response->responses[i]);

@@ -1,6 +1,7 @@
 /* See fetch_connection.h. */
 #include "server/kafka/fetch/fetch_connection.h"
 
+#include "server/kafka/fetch/fetch_zone.h"
 #include "server/kafka/fetch/read_ahead.h"
 #include "server/lane/lane_pools.h"
 #include "server/shard/shard.h"
@@ -30,6 +31,7 @@ static void release_connection(void *state)
         }
     }
     id_table_deinit(&c->watches);
+    fetch_zone_clear(&c->redirects);
     id_table_deinit(&c->partition_counts);
     free(c);
 }

@@ -35,7 +35,8 @@ struct fetch_connection {
         bool alone; /* it needs more than its share of a response */
     } skipped;
     const struct caller *caller;
-    struct fair_share *share; /* of `held` */
+    struct fair_share *share;  /* of `held` */
+    struct id_table redirects; /* fetch_zone.c; by the shard's Raft group */
 };
 
 /* Returns the state of the call's connection, and creates it if necessary. */

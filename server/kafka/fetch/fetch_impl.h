@@ -49,6 +49,7 @@ struct kafka_fetch {
     struct env_timer timer;
     struct env_task task;
     bool stepping;
+    bool in_zone, other_zone; /* the consumer's, relative to this node; neither if one has none */
 };
 
 /* Continues the request at the end of the turn, so that one response covers all of its events. */
