@@ -311,9 +311,10 @@ void kafka_exchange_start(struct kafka_connection *c, uint8_t *frame, size_t len
     x->held = len;
     c->held += len;
     if (prepare_call(x)) {
-        if (c->caller.kind != CALLER_USER || kafka_throttle_admits(x)) {
-            kafka_handler_find(x->call.api)(&x->call);
+        if (c->caller.kind == CALLER_USER) {
+            kafka_throttle_start(x);
         }
+        kafka_handler_find(x->call.api)(&x->call);
         charge_arena(x);
     } else {
         kafka_call_finish(&x->call);

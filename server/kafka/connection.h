@@ -192,8 +192,8 @@ void kafka_controls_drop(struct kafka_exchange *x);
 
 /* Returns true if the next request has to wait for a quota. The connection is woken afterward. */
 bool kafka_throttle_mutes(struct kafka_connection *c, int api_key, size_t len);
-/* Charges a decoded request. Returns false if it has responded in place of the handler. */
-bool kafka_throttle_admits(struct kafka_exchange *x);
+/* Charges a decoded request. Sets throttle_time_ms if a Fetch must get an empty response. */
+void kafka_throttle_start(struct kafka_exchange *x);
 /* Charges a response, and sets its throttle_time_ms. */
 void kafka_throttle_finish(struct kafka_call *call);
 /* Returns true if a quota has delayed the connection in the last seconds. */

@@ -29,6 +29,10 @@
     X(fetch_memory_bytes, "gauge", "Kafka responses' part of sluice_fetch_memory_bytes.") \
     X(fetch_long_polls, "gauge", "Partitions at whose end a Kafka connection waits.") \
     X(fetch_out_of_range_total, "counter", "OFFSET_OUT_OF_RANGE errors in Fetch responses.") \
+    X(fetch_sessions, "gauge", "Incremental fetch sessions.") \
+    X(fetch_session_partitions, "gauge", "Partitions in fetch sessions.") \
+    X(fetch_incremental_total, "counter", "Fetch requests that continued a session.") \
+    X(fetch_session_errors_total, "counter", "Fetch requests with an unknown session or epoch.") \
     \
     /* groups/ */ \
     \

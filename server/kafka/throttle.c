@@ -42,7 +42,7 @@ bool kafka_throttle_mutes(struct kafka_connection *c, int api_key, size_t len)
     return true;
 }
 
-bool kafka_throttle_admits(struct kafka_exchange *x)
+void kafka_throttle_start(struct kafka_exchange *x)
 {
     struct kafka_call *call = &x->call;
     call->connection->throttle.waited = false;
@@ -53,10 +53,7 @@ bool kafka_throttle_admits(struct kafka_exchange *x)
         /* Clients accept a response without topics only if it has a throttle time. */
         struct kafka_fetch_response *response = call->response;
         response->throttle_time_ms = 1;
-        kafka_call_respond(call);
-        return false;
     }
-    return true;
 }
 
 static void finish_fetch(struct kafka_call *call)

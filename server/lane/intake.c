@@ -18,6 +18,7 @@ void intake_open(struct lane *l)
     gate_init(&in->round, l, NULL, INTAKE_ROUND_WORK);
     fair_pool_init(&in->subscriptions, &l->pools, "subscriptions",
                    lane_part(l, l->node->settings.subscriptions_max) + 1);
+    fair_pool_init(&in->kafka_fetch_sessions, &l->pools, "kafka_fetch_session_bytes", bytes / 8);
 }
 
 void intake_close(struct lane *l)
@@ -30,6 +31,7 @@ void intake_close(struct lane *l)
     for (size_t i = 0; i < ARRAY_LEN(pools); i++) {
         fair_pool_deinit(pools[i]);
     }
+    fair_pool_deinit(&in->kafka_fetch_sessions);
     free(in);
 }
 

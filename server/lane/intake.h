@@ -21,6 +21,7 @@ struct intake {
     struct env_msg next_round;
     bool round_ends;       /* next_round is posted, so the lane must not close */
     struct gate proposals; /* users' uncommitted batches in the Raft logs of the lane's shards */
+    struct fair_pool kafka_fetch_sessions; /* bytes */
 };
 
 /* Creates l->intake. */

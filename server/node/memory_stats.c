@@ -12,7 +12,8 @@ struct memory_stats memory_stats_of_lane(const struct lane *l)
     const struct intake *in = l->intake;
     return (struct memory_stats){
         .used = {[MEMORY_NATIVE] = in->native_requests.pool.used + in->native_receiving.pool.used,
-                 [MEMORY_KAFKA] = in->kafka_batches.pool.used + in->kafka_large.pool.used}};
+                 [MEMORY_KAFKA] = in->kafka_batches.pool.used + in->kafka_large.pool.used +
+                                  in->kafka_fetch_sessions.used}};
 }
 
 void memory_stats_add(struct memory_stats *sum, const struct memory_stats *part)

@@ -2,14 +2,13 @@
  * response has min_bytes. fetch_partition.c fills the partitions. */
 #include "proto/internal_stream.h"
 #include "server/kafka/connection.h"
-#include "server/kafka/fetch/fetch_impl.h"
+#include "server/kafka/fetch/fetch_session.h"
 #include "server/kafka/fetch/fetch_zone.h"
 #include "server/kafka/fetch/read_ahead.h"
 #include "server/kafka/handlers.h"
 #include "server/lane/traffic.h"
 
 enum {
-    PARTITIONS_MAX = 32768,
     RESPONSE_BYTES_MAX = 16 << 20,
     READS_IN_FLIGHT_MAX = 64,
     BURST_MAX = 256, /* local reads can end within one turn, which must not block the lane */
@@ -39,27 +38,31 @@ static struct fetch_partition *partition_in_order(struct kafka_fetch *f, size_t 
     return &f->partitions[(f->first + i) % f->n_partitions];
 }
 
-static uint64_t policies_version(const struct lane *l)
-{
-    return l->access != NULL ? access_version(l->access) : 0;
-}
-
 /* ---- the response ---- */
+
+static void reauthorize_topic(struct kafka_fetch *f, struct kafka_topic *topic)
+{
+    if (topic->error == 0) {
+        topic->name = NULL;
+        topic->last_partition = 0;
+        kafka_topic_find(f->call, topic, KAFKA_TOPIC_READ);
+    }
+}
 
 /* Records may have waited for min_bytes since they were read (K12). */
 static void reauthorize_topics(struct kafka_fetch *f)
 {
-    const struct kafka_fetch_request *request = f->call->request;
     const struct lane *l = f->call->lane;
-    if (f->access_version == policies_version(l) && f->map_version == l->map->version) {
+    if (f->access_version == fetch_policies_version(l) && f->map_version == l->map->version) {
         return;
     }
-    for (int32_t i = 0; i < request->n_topics; i++) {
-        struct kafka_topic *topic = &f->topics[i];
-        if (topic->error == 0) {
-            topic->name = NULL;
-            topic->last_partition = 0;
-            kafka_topic_find(f->call, topic, KAFKA_TOPIC_READ);
+    for (size_t i = 0; i < f->n_topics; i++) {
+        reauthorize_topic(f, &f->topics[i]);
+    }
+    for (struct fetch_partition *p = STAILQ_FIRST(&f->order); p != NULL;
+         p = STAILQ_NEXT(p, in_order)) {
+        if (p->joined) {
+            reauthorize_topic(f, p->topic);
         }
     }
 }
@@ -94,8 +97,8 @@ static void send_response(struct kafka_fetch *f, bool timed_out)
     const struct fetch_partition *served = NULL;
     bool skipped = false;
     memset(&c->skipped, 0, sizeof c->skipped);
-    for (size_t i = f->n_partitions; i-- > 0;) {
-        struct fetch_partition *p = partition_in_order(f, i);
+    for (struct fetch_partition *p = STAILQ_FIRST(&f->order); p != NULL;
+         p = STAILQ_NEXT(p, in_order)) {
         partition_read_cancel(&p->read);
         if (p->watch != NULL) {
             p->watch->waiter = NULL;
@@ -108,12 +111,15 @@ static void send_response(struct kafka_fetch *f, bool timed_out)
             c->lane->metrics.read_cross_zone_bytes_total += f->other_zone ? p->out->records.len : 0;
             fetch_codecs_note_response(p);
         }
-        if (p->skipped) {
+        if (p->skipped && !skipped) {
             skipped = true;
             memcpy(c->skipped.stream_id, p->topic->id, sizeof c->skipped.stream_id);
             c->skipped.partition = p->read.link.partition;
             c->skipped.alone = p->alone;
         }
+    }
+    if (c->session != NULL) {
+        fetch_session_finish(f);
     }
     env_timer_close(&f->timer);
     /* A skipped partition has the next turn. */
@@ -128,8 +134,9 @@ static void send_response(struct kafka_fetch *f, bool timed_out)
 static void release_records(struct kafka_call *call)
 {
     struct kafka_fetch *f = call->state;
-    for (size_t i = 0; i < f->n_partitions; i++) {
-        free(f->partitions[i].encoder.data);
+    for (struct fetch_partition *p = STAILQ_FIRST(&f->order); p != NULL;
+         p = STAILQ_NEXT(p, in_order)) {
+        free(p->encoder.data);
     }
     f->connection->sent_ms = env_now_ms(call->lane->env);
     fetch_memory_charge(f->connection, -(int64_t)f->bytes);
@@ -177,7 +184,8 @@ static void start_watches(struct kafka_fetch *f)
 static bool is_satisfied(const struct kafka_fetch *f, uint64_t now_ms)
 {
     return f->bytes >= f->min_bytes || f->full || now_ms >= f->deadline_ms ||
-           f->n_partitions == 0 || (f->bytes > 0 && fetch_room_crowded(&f->call->lane->fetch_room));
+           (f->n_partitions == 0 && f->connection->session == NULL) ||
+           (f->bytes > 0 && fetch_room_crowded(&f->call->lane->fetch_room));
 }
 
 /* Only this task finishes the call, so the task is never queued when the call is freed. */
@@ -243,10 +251,11 @@ static size_t clamp_field(int32_t value, size_t max)
     return value > 0 ? min_u64((uint64_t)value, max) : 0;
 }
 
-static bool topic_has_setting(const struct kafka_topic *topic, const char *name, const char *value)
+static bool uses_append_time(const struct kafka_topic *topic)
 {
-    const char *actual = topic->stream != NULL ? map_stream_config(topic->stream, name) : NULL;
-    return actual != NULL && strcmp(actual, value) == 0;
+    const char *type =
+        topic->stream != NULL ? map_stream_config(topic->stream, "message.timestamp.type") : NULL;
+    return type != NULL && strcmp(type, "LogAppendTime") == 0;
 }
 
 /* kafka-go passes a control record to the application. Like KafkaJS, it does not name its software,
@@ -257,13 +266,31 @@ static bool skips_control_records(const struct kafka_call *call)
     return call->version >= FLEXIBLE_VERSION || call->connection->has_codecs;
 }
 
+static inline void init_partition(struct kafka_fetch *f, struct fetch_partition *p,
+                                  const struct kafka_fetch_request_partition *wanted,
+                                  bool append_time)
+{
+    struct kafka_call *call = f->call;
+    p->fetch = f;
+    p->out->partition_index = wanted->partition;
+    p->out->high_watermark = -1;
+    p->max_bytes = clamp_field(wanted->partition_max_bytes, f->max_bytes);
+    p->encoder.append_time = append_time;
+    p->encoder.marks_gaps = skips_control_records(call);
+    p->read.offset = p->encoder.next_offset = (uint64_t)wanted->fetch_offset;
+    p->read.link = partition_link_make(call->lane, kafka_call_shards(call), p->topic->id,
+                                       (uint32_t)wanted->partition);
+    p->read.link.in_zone = f->in_zone;
+    fetch_codecs_choose(p);
+    TAILQ_INSERT_TAIL(&f->lists[PARTITION_DONE], p, same_state);
+}
+
 static void add_topic(struct kafka_fetch *f, struct kafka_topic *topic,
                       const struct kafka_fetch_request_topic *in,
                       struct kafka_fetch_response_fetchable_topic *out)
 {
     struct kafka_call *call = f->call;
-    const struct batch_encoder encoder = {
-        .append_time = topic_has_setting(topic, "message.timestamp.type", "LogAppendTime")};
+    const bool append_time = uses_append_time(topic);
     /* The error makes the client refresh its metadata, and so discover the new partitions. */
     if (topic->error == 0 && fetch_connection_sees_growth(f->connection, topic->stream)) {
         topic->error = KAFKA_E_NOT_LEADER_OR_FOLLOWER;
@@ -271,32 +298,24 @@ static void add_topic(struct kafka_fetch *f, struct kafka_topic *topic,
     out->topic = in->topic;
     KAFKA_ARRAY(call, out, partitions, in->n_partitions);
     for (int32_t i = 0; i < in->n_partitions; i++) {
-        const struct kafka_fetch_request_partition *wanted = &in->partitions[i];
         struct fetch_partition *p = &f->partitions[f->n_partitions++];
-        p->fetch = f;
         p->topic = topic;
         p->out = &out->partitions[i];
-        p->out->partition_index = wanted->partition;
-        p->out->high_watermark = -1;
-        p->max_bytes = clamp_field(wanted->partition_max_bytes, f->max_bytes);
-        p->encoder = encoder;
-        p->encoder.marks_gaps = skips_control_records(call);
-        p->read.offset = p->encoder.next_offset = (uint64_t)wanted->fetch_offset;
-        p->read.link = partition_link_make(call->lane, kafka_call_shards(call), topic->id,
-                                           (uint32_t)wanted->partition);
-        p->read.link.in_zone = f->in_zone;
-        fetch_codecs_choose(p);
-        TAILQ_INSERT_TAIL(&f->lists[PARTITION_DONE], p, same_state);
+        init_partition(f, p, &in->partitions[i], append_time);
     }
+}
+
+static bool was_skipped_first(const struct fetch_connection *c, const struct partition_link *link)
+{
+    return link->partition == c->skipped.partition &&
+           memcmp(link->stream_id, c->skipped.stream_id, sizeof link->stream_id) == 0;
 }
 
 static void choose_first_partition(struct kafka_fetch *f)
 {
     const struct fetch_connection *c = f->connection;
     for (size_t i = 0; i < f->n_partitions; i++) {
-        const struct partition_link *link = &f->partitions[i].read.link;
-        if (link->partition == c->skipped.partition &&
-            memcmp(link->stream_id, c->skipped.stream_id, sizeof link->stream_id) == 0) {
+        if (was_skipped_first(c, &f->partitions[i].read.link)) {
             f->first = i;
             f->partitions[i].alone = c->skipped.alone;
             return;
@@ -318,6 +337,7 @@ static void serve_internal_partition(struct fetch_partition *p)
 
 static void queue_partition(struct kafka_fetch *f, struct fetch_partition *p)
 {
+    STAILQ_INSERT_TAIL(&f->order, p, in_order);
     if (p->topic->internal) {
         serve_internal_partition(p);
         return;
@@ -340,16 +360,37 @@ static void queue_partition(struct kafka_fetch *f, struct fetch_partition *p)
     }
 }
 
+void fetch_add_partition(struct kafka_fetch *f, struct fetch_partition *p,
+                         const struct kafka_fetch_request_partition *wanted)
+{
+    init_partition(f, p, wanted, uses_append_time(p->topic));
+    p->alone = f->connection->skipped.alone && was_skipped_first(f->connection, &p->read.link);
+    queue_partition(f, p);
+}
+
+static void queue_requested(struct kafka_fetch *f)
+{
+    const struct kafka_fetch_request *request = f->call->request;
+    struct kafka_fetch_response *response = f->call->response;
+    KAFKA_ARRAY(f->call, response, responses, request->n_topics);
+    for (int32_t i = 0; i < request->n_topics; i++) {
+        add_topic(f, &f->topics[i], &request->topics[i], &response->responses[i]);
+    }
+    choose_first_partition(f);
+    for (size_t i = 0; i < f->n_partitions; i++) {
+        queue_partition(f, partition_in_order(f, i));
+    }
+}
+
 static void on_fetch_topics(struct kafka_call *call, void *user)
 {
     struct kafka_fetch *f = user;
     const struct kafka_fetch_request *request = call->request;
-    struct kafka_fetch_response *response = call->response;
     if (env_timer_init(call->lane->env, &f->timer, on_fetch_timer) != 0) {
         kafka_call_close(call, "the node is out of memory");
         return;
     }
-    f->access_version = policies_version(call->lane);
+    f->access_version = fetch_policies_version(call->lane);
     f->map_version = call->lane->map->version;
     f->began_ms = env_now_ms(call->lane->env);
     f->tick_ms = f->began_ms + TICK_MS;
@@ -361,13 +402,11 @@ static void on_fetch_topics(struct kafka_call *call, void *user)
         TAILQ_INIT(&f->lists[i]);
     }
     fetch_zone_classify(f);
-    KAFKA_ARRAY(call, response, responses, request->n_topics);
-    for (int32_t i = 0; i < request->n_topics; i++) {
-        add_topic(f, &f->topics[i], &request->topics[i], &response->responses[i]);
-    }
-    choose_first_partition(f);
-    for (size_t i = 0; i < f->n_partitions; i++) {
-        queue_partition(f, partition_in_order(f, i));
+    STAILQ_INIT(&f->order);
+    if (f->connection->session != NULL) {
+        fetch_session_start(f);
+    } else {
+        queue_requested(f);
     }
     read_ahead_discard_unclaimed(f->connection);
     call->state = f;
@@ -376,31 +415,43 @@ static void on_fetch_topics(struct kafka_call *call, void *user)
     fetch_schedule(f);
 }
 
+static void select_requested(struct kafka_fetch *f, size_t n_partitions)
+{
+    const struct kafka_fetch_request *request = f->call->request;
+    f->n_topics = (size_t)request->n_topics;
+    f->topics = kafka_call_alloc(f->call, f->n_topics * sizeof *f->topics);
+    f->partitions = kafka_call_alloc(f->call, n_partitions * sizeof *f->partitions);
+    for (size_t i = 0; i < f->n_topics; i++) {
+        f->topics[i].name = request->topics[i].topic;
+        for (int32_t k = 0; k < request->topics[i].n_partitions; k++) {
+            kafka_topic_name_partition(&f->topics[i], request->topics[i].partitions[k].partition);
+        }
+    }
+}
+
 void kafka_handle_fetch(struct kafka_call *call)
 {
     const struct kafka_fetch_request *request = call->request;
-    struct kafka_fetch_response *response = call->response;
-    if (request->session_epoch > 0) { /* an incremental fetch, although none is ever offered */
-        response->error_code = KAFKA_E_FETCH_SESSION_ID_NOT_FOUND;
-        kafka_call_respond(call);
+    size_t n_partitions = 0;
+    for (int32_t i = 0; i < request->n_topics; i++) {
+        n_partitions += (size_t)request->topics[i].n_partitions;
+    }
+    if (n_partitions > FETCH_PARTITIONS_MAX) {
+        kafka_call_close(call, "a Fetch request names more than 32,768 partitions");
         return;
     }
-    size_t n_topics = (size_t)request->n_topics, n_partitions = 0;
-    struct kafka_topic *topics = kafka_call_alloc(call, n_topics * sizeof *topics);
-    for (size_t i = 0; i < n_topics; i++) {
-        topics[i].name = request->topics[i].topic;
-        for (int32_t k = 0; k < request->topics[i].n_partitions; k++, n_partitions++) {
-            kafka_topic_name_partition(&topics[i], request->topics[i].partitions[k].partition);
-        }
-    }
-    if (n_partitions > PARTITIONS_MAX) {
-        kafka_call_close(call, "a Fetch request names more than 32,768 partitions");
+    struct fetch_connection *c = fetch_connection_of(call);
+    if (!fetch_session_apply(c, call)) {
+        kafka_call_respond(call);
         return;
     }
     struct kafka_fetch *f = kafka_call_alloc(call, sizeof *f);
     f->call = call;
-    f->connection = fetch_connection_of(call);
-    f->topics = topics;
-    f->partitions = kafka_call_alloc(call, n_partitions * sizeof *f->partitions);
-    kafka_topics_lookup(call, topics, n_topics, KAFKA_TOPIC_READ, on_fetch_topics, f);
+    f->connection = c;
+    if (c->session != NULL) {
+        fetch_session_select(f);
+    } else {
+        select_requested(f, n_partitions);
+    }
+    kafka_topics_lookup(call, f->topics, f->n_topics, KAFKA_TOPIC_READ, on_fetch_topics, f);
 }

@@ -1,6 +1,7 @@
 /* See fetch_connection.h. */
 #include "server/kafka/fetch/fetch_connection.h"
 
+#include "server/kafka/fetch/fetch_session.h"
 #include "server/kafka/fetch/fetch_zone.h"
 #include "server/kafka/fetch/read_ahead.h"
 #include "server/lane/lane_pools.h"
@@ -9,7 +10,8 @@
 
 enum {
     WATCH_MS = 5000,
-    WATCH_BYTES = 64 << 10, /* small, because all of a request's long polls may end at once */
+    PARKED_WATCH_MS = 20000, /* on this node only, where a long poll can be canceled */
+    WATCH_BYTES = 64 << 10,  /* small, because all of a request's long polls may end at once */
     STREAMS_TRACKED_MAX = 16384,
     ESTIMATE_WINDOW_BYTES = 4 << 20
 };
@@ -25,6 +27,7 @@ static void release_connection(void *state)
 {
     struct fetch_connection *c = state;
     read_ahead_discard(c);
+    fetch_session_close(c);
     for (size_t i = 0; i < c->watches.cap; i++) {
         if (c->watches.slots[i].id != 0) {
             free_watch(c->watches.slots[i].value);
@@ -86,6 +89,18 @@ struct fetch_watch *fetch_watch_find(struct fetch_connection *c, const struct pa
 static void on_watch_result(struct partition_read *read, struct partition_records *result)
 {
     struct fetch_watch *w = container_of(read, struct fetch_watch, read);
+    if (w->parked != NULL) {
+        if (fetch_session_stays_parked(w, result) && watched_group(read) == w->group) {
+            bool local =
+                !read->from_leader &&
+                routes_name(&read->link.lane->routes, read->link.stream_id, read->shard) != NULL;
+            read->wait_ms = local ? PARKED_WATCH_MS : WATCH_MS;
+            read->from_leader = false; /* this node's replica may have recovered */
+            partition_read_start(read, on_watch_result);
+            return;
+        }
+        fetch_session_unpark(w);
+    }
     id_table_take(&w->connection->watches, w->group);
     if (w->waiter != NULL) {
         w->waiter->offset = read->offset;

@@ -15,6 +15,7 @@ struct fetch_watch {
     int64_t start; /* the partition's, or -1 */
     /* The result goes to this read's `cb` as if it were its own. With NULL, it is discarded. */
     struct partition_read *waiter;
+    struct session_partition *parked; /* session_table.h; NULL if there is a waiter */
 };
 
 struct fetch_connection {
@@ -35,8 +36,10 @@ struct fetch_connection {
         bool alone; /* it needs more than its share of a response */
     } skipped;
     const struct caller *caller;
-    struct fair_share *share;  /* of `held` */
-    struct id_table redirects; /* fetch_zone.c; by the shard's Raft group */
+    struct fair_share *share;      /* of `held` */
+    struct id_table redirects;     /* fetch_zone.c; by the shard's Raft group */
+    struct fetch_session *session; /* fetch_session.h; or NULL */
+    unsigned unused_sessions;      /* created since a request last had a session id */
 };
 
 /* Returns the state of the call's connection, and creates it if necessary. */

@@ -1,10 +1,12 @@
-/* The state of one Fetch request, shared by fetch.c and fetch_partition.c. */
+/* The state of one Fetch request, shared by the files of this directory. */
 #ifndef SLUICE_KAFKA_FETCH_IMPL_H
 #define SLUICE_KAFKA_FETCH_IMPL_H
 
 #include "server/kafka/fetch/batch_encoder.h"
 #include "server/kafka/fetch/fetch_connection.h"
 #include "server/kafka/topic_lookup.h"
+
+enum { FETCH_PARTITIONS_MAX = 32768 }; /* of a request, and of a session */
 
 enum fetch_partition_state {
     PARTITION_DONE,
@@ -18,7 +20,7 @@ enum fetch_partition_state {
 
 struct fetch_partition {
     struct kafka_fetch *fetch;
-    const struct kafka_topic *topic;
+    struct kafka_topic *topic;
     struct kafka_fetch_response_partition_data *out;
     enum fetch_partition_state state;
     TAILQ_ENTRY(fetch_partition) same_state;
@@ -29,8 +31,11 @@ struct fetch_partition {
     size_t max_bytes;
     size_t reserved; /* of the response, for the read in flight */
     unsigned reads;
-    bool alone;   /* its next read reserves the whole response */
-    bool skipped; /* the response had no space for its first batch */
+    bool alone;                      /* its next read reserves the whole response */
+    bool skipped;                    /* the response had no space for its first batch */
+    bool joined;                     /* it was added after the lookup, and has its own `topic` */
+    struct session_partition *entry; /* NULL without a session */
+    STAILQ_ENTRY(fetch_partition) in_order;
 };
 
 struct kafka_fetch {
@@ -50,8 +55,18 @@ struct kafka_fetch {
     struct env_task task;
     bool stepping;
     bool in_zone, other_zone; /* the consumer's, relative to this node; neither if one has none */
+    size_t n_topics;
+    STAILQ_HEAD(, fetch_partition) order; /* `partitions` as queued, then those that joined */
 };
 
+static inline uint64_t fetch_policies_version(const struct lane *l)
+{
+    return l->access != NULL ? access_version(l->access) : 0;
+}
+
+/* Initializes and queues a session's partition, whose `topic` and `out` are set. */
+void fetch_add_partition(struct kafka_fetch *f, struct fetch_partition *p,
+                         const struct kafka_fetch_request_partition *wanted);
 /* Continues the request at the end of the turn, so that one response covers all of its events. */
 void fetch_schedule(struct kafka_fetch *f);
 /* Ends the partition with an error, and shortens the request's wait. */
