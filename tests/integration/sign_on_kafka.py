@@ -26,7 +26,11 @@ def kafka_sessions() -> None:
     c = Connection(1)
     lifetime = c.present_token(analyst(groups=MANY_GROUPS)).body["session_lifetime_ms"]
     check("a session lasts as long as its token", 600_000 < lifetime <= 900_000, lifetime)
+    full = {"session_epoch": 0, "topics": [{"topic": "orders", "partitions": [{"partition": 0}]}]}
+    fetch_id = c.call("Fetch", full).body["session_id"]
     equal("a renewal keeps the role", c.present_token(both).outcome, OK)
+    fetched = c.call("Fetch", {"session_id": fetch_id, "session_epoch": 1})
+    equal("and the fetch session", (fetched.outcome, fetched.body["session_id"]), (OK, fetch_id))
     lifetime = c.present_token(analyst(exp=int(time.time()) + 9999)).body["session_lifetime_ms"]
     check("the role limits a session", 3_599_000 <= lifetime <= 3_600_000, lifetime)
     equal("the connection works", c.call("DescribeCluster", {}).outcome, OK)

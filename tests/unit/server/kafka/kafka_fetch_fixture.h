@@ -93,7 +93,7 @@ static inline struct kafka_client *open_tiered_topic(struct world *w)
 /* Starts a node with auth = on, creates the topic, and returns the administrator's connection. */
 static inline struct client *open_secure_topic(struct world *w, struct user *administrator)
 {
-    w->tune = kafka_auth_on;
+    w->tune = w->tune != NULL ? w->tune : kafka_auth_on;
     kafka_world_open(w, 1);
     struct client *admin = sign_in_admin(w, administrator);
     Sluice__StreamCreate m = SLUICE__STREAM_CREATE__INIT;
