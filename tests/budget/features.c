@@ -1,7 +1,7 @@
 /* sluice-budget-features: Kafka's protocol and a tiered stream on three simulated nodes, for
  * callgrind. The turns of all nodes count, and those of the client do not. Like sluice-budget, it
  * dumps each phase and prints "phase NAME RECORDS". */
-#include "tests/unit/server/kafka/kafka_fetch_fixture.h"
+#include "tests/unit/server/kafka/kafka_session_fixture.h"
 
 #include <valgrind/callgrind.h>
 
@@ -11,6 +11,9 @@ enum {
     BATCH_RECORDS = 512,
     PHASE_RECORDS = 8192,
     TIERED_RECORDS = 18432, /* more than one extent of the default size */
+    QUIET_FETCHES = 40,     /* of 500 ms, so that every long poll is renewed */
+    BUSY_FETCHES = 600,     /* spread the node's periodic work evenly */
+    FULL_FETCHES = 40,
     TIMEOUT_MS = 60000
 };
 
@@ -128,13 +131,49 @@ static void count_tiering(struct kafka_client *c)
     CHECK(object_sim_stats(tier.store)->get_bytes - downloaded > TIERED_RECORDS * LARGE_BYTES);
 }
 
+/* Counts per Fetch, including the node's idle work and, if a partition is busy, one put. */
+static void count_fetches(struct session_consumer *s, const char *phase, unsigned fetches,
+                          bool busy)
+{
+    struct kafka_client *writer = kafka_dial(s->client->w, 0);
+    session_poll(s);
+    begin_phase();
+    for (unsigned i = 0; i < fetches; i++) {
+        int32_t id = KAFKA_SEND(s->client, FETCH_VERSION, s->next);
+        if (busy) {
+            write_to(writer, 0, numbered(i, 1));
+        }
+        CHECK(session_receive(s, kafka_await(s->client, id, TIMEOUT_MS)) ==
+              (s->sessionless ? s->n_partitions : busy));
+    }
+    end_phase(phase, fetches);
+}
+
+/* One node and one consumer of 1,000 partitions. */
+static void count_sessions(struct world *w)
+{
+    CALLGRIND_STOP_INSTRUMENTATION;
+    *w = (struct world){.seed = 1, .turn = toggle_for_nodes};
+    kafka_world_open(w, 1);
+    create_shards(w, 0, "s", SESSION_PARTITIONS_MAX, 1);
+    run_ms(w, 5000);
+    struct session_consumer *s = session_open(kafka_dial(w, 0), SESSION_PARTITIONS_MAX);
+    CALLGRIND_START_INSTRUMENTATION;
+    count_fetches(s, "kafka-session-busy", BUSY_FETCHES, true);
+    count_fetches(s, "kafka-session-quiet", QUIET_FETCHES, false);
+    s->sessionless = true;
+    session_restart(s);
+    count_fetches(s, "kafka-full-busy", FULL_FETCHES, true);
+}
+
 int main(void)
 {
-    static struct world kafka, tiered;
+    static struct world kafka, tiered, wide;
     struct kafka_client *c = start_cluster(&kafka);
     CALLGRIND_START_INSTRUMENTATION;
     count_kafka(c, LARGE_BYTES, "kafka-put-1k", "kafka-read-1k");
     count_kafka(c, SMALL_BYTES, "kafka-put-100", "kafka-read-100");
     count_tiering(start_cluster(&tiered));
+    count_sessions(&wide);
     return 0;
 }

@@ -130,6 +130,9 @@ kafka-read-1k nodes
 kafka-read-100 nodes
 tier-upload nodes
 tier-read nodes
+kafka-session-busy nodes
+kafka-session-quiet nodes
+kafka-full-busy nodes
 PATHS
 [ "$top" = 0 ] || exit 0
 settle "$record" instructions "$compiler"
