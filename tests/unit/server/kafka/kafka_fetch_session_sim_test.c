@@ -268,6 +268,28 @@ STORY(an_isolated_node_fails_its_parked_partitions)
     CHECK(session_result(s, "s", 0).error == RETRIABLE);
 }
 
+static void use_zones(struct settings *s, unsigned node)
+{
+    kafka_on(s, node);
+    snprintf(s->zone, sizeof s->zone, "%c", 'a' + node);
+}
+
+STORY(a_preferred_replica_is_reported_in_place_of_records)
+{
+    w->tune = use_zones;
+    struct kafka_client *writer = open_partitions(w, 3, 2);
+    struct session_consumer *s = session_open(kafka_dial(w, 0), 1);
+    s->next->rack_id = "b";
+    s->next->max_wait_ms = 5000;
+    int32_t id = start_waiting(s, 30);
+    write_to(writer, 0, numbered(0, 1));
+    CHECK(session_receive(s, kafka_await(s->client, id, 200)) == 1 && s->offsets[0] == 0);
+    CHECK(s->last->responses->partitions->preferred_read_replica == 2);
+    CHECK(session_poll(s) == 1 && s->offsets[0] == 1); /* the consumer could not reach it */
+    session_seek(s, "s", 1, 0);
+    CHECK(session_poll(s) == 1 && s->last->responses->partitions->preferred_read_replica == 2);
+}
+
 static struct user make_reader(struct client *admin, const char *name)
 {
     struct user u = make_user(admin, name);
@@ -437,6 +459,7 @@ int main(int argc, char **argv)
         cmocka_unit_test(a_session_follows_splits_and_merges),
         cmocka_unit_test(consumers_survive_the_loss_of_the_leader),
         cmocka_unit_test(an_isolated_node_fails_its_parked_partitions),
+        cmocka_unit_test(a_preferred_replica_is_reported_in_place_of_records),
         cmocka_unit_test(k12_a_revocation_reaches_parked_and_joined_partitions),
         cmocka_unit_test(a_throttled_request_keeps_its_session_and_its_changes),
         cmocka_unit_test(a_user_without_a_free_share_fetches_without_a_session),
