@@ -5,6 +5,7 @@ import contextlib
 import http.client
 import itertools
 import json
+import math
 import multiprocessing
 import os
 import shlex
@@ -17,8 +18,8 @@ import sys
 import threading
 import time
 from collections.abc import Callable, Iterator
-from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
+from statistics import median
 from typing import Any
 
 from botocore.auth import SigV4Auth
@@ -26,7 +27,7 @@ from botocore.awsrequest import AWSRequest
 from botocore.credentials import Credentials
 
 SHARDS = 12
-RAMP_SECONDS = 3
+WARMUP_SECONDS = 3
 STREAM_ARN = "arn:aws:kinesis:us-east-1:000000000000:stream/"
 Result = dict[str, float]
 
@@ -213,8 +214,11 @@ NEIGHBORS: dict[str, tuple[int, Callable[[int], None], str]] = {
 
 
 def generate_load(name: str) -> None:
-    os.setpgid(0, 0)
-    os.nice(19)
+    """Runs at the lowest priority, because real clients do not use the nodes' cores."""
+    os.setsid()
+    with contextlib.suppress(OSError):
+        Path("/proc/self/autogroup").write_text("19")
+    os.sched_setscheduler(0, os.SCHED_IDLE, os.sched_param(0))
     threads, function, _ = NEIGHBORS[name]
     errors = itertools.count()
 
@@ -237,9 +241,7 @@ def generate_load(name: str) -> None:
 def neighbor(name: str) -> Iterator[None]:
     process = multiprocessing.get_context("fork").Process(target=generate_load, args=(name,))
     process.start()
-    os.setpgid(process.pid, process.pid)
     try:
-        time.sleep(RAMP_SECONDS)
         yield
     finally:
         os.killpg(process.pid, signal.SIGKILL)
@@ -249,30 +251,57 @@ def neighbor(name: str) -> Iterator[None]:
 # ---- measurements ----
 
 
+def read_stolen_seconds() -> float:
+    """Returns the time per core that a hypervisor has withheld from this machine."""
+    ticks = int(Path("/proc/stat").read_text().split()[8])
+    return ticks / os.sysconf("SC_CLK_TCK") / os.cpu_count()
+
+
 def run_paced(user: User) -> Result:
-    words = f"bench e2e --stream paced --shards 3 --rate {args.rate} --duration {args.seconds}s"
+    words = f"bench e2e --stream paced --shards 3 --rate {args.rate} --duration"
     try:
-        output = user.cli(f"{words} --warmup 100", timeout=args.seconds + 8)
+        user.cli(f"{words} {WARMUP_SECONDS}s", timeout=WARMUP_SECONDS + 8)
+        stolen = read_stolen_seconds()
+        output = user.cli(f"{words} {args.seconds}s --warmup 20", timeout=args.seconds + 8)
     except (OSError, subprocess.TimeoutExpired) as e:
         print(f"the paced user failed: {e}", file=sys.stderr)
-        return {"records_per_s": 0, "ack_p99_ms": float("nan"), "p99_ms": float("nan")}
-    return json.loads(output.splitlines()[-1])
+        return {"records_per_s": 0, "ack_p99_ms": math.inf, "p99_ms": math.inf, "steal": 0}
+    stolen = read_stolen_seconds() - stolen
+    return json.loads(output.splitlines()[-1]) | {"steal": stolen / args.seconds}
 
 
-def measure() -> list[Result]:
-    with ThreadPoolExecutor() as pool:
-        return list(pool.map(run_paced, paced))
-
-
-def report(name: str, shared: Result, control: Result, load: str) -> bool:
-    """Prints a row, and returns whether it meets the goal."""
-    rate = shared["records_per_s"] / args.rate
+def report(name: str, runs: list[Result], alone: list[Result]) -> bool:
+    """Prints the medians of the rounds, and returns whether they meet the goal."""
+    rate = median(run["records_per_s"] for run in runs) / args.rate
     cells, met = [name, f"{rate:.2f}"], rate >= 0.99
     for p99 in "ack_p99_ms", "p99_ms":
-        cells += [f"{shared[p99] / base:.1f}" for base in (1, alone[p99], control[p99])]
-        met = met and shared[p99] <= 3 * max(alone[p99], control[p99])
+        times = [run[p99] for run in runs]
+        ratio = median(times) / median(run[p99] for run in alone)
+        cells += [f"{median(times):.1f} ({min(times):.1f} to {max(times):.1f})", f"{ratio:.1f}"]
+        met = met and ratio <= 3
+    cells.append(f"{median(run['steal'] for run in runs):.0%}")
+    load = ""
+    if name in NEIGHBORS:
+        load = f"{NEIGHBORS[name][2]} +{median(run['load'] for run in runs):,.0f}"
+        met = met and all(run["load"] > 0 for run in runs)
     print("|", " | ".join([*cells, "met" if met else "MISSED", load]), "|", flush=True)
     return met
+
+
+def run_beside(name: str) -> Result:
+    metric = NEIGHBORS[name][2]
+    admin.cli("stream update limited --limits kinesis")
+    admin.cli("quota set --user capped --bytes-in 1MiB")
+    before = admin.sum_metric(metric)
+    with neighbor(name):
+        result = run_paced(ann) | {"load": admin.sum_metric(metric) - before}
+    # The requests that are left in the neighbor's sockets must not reach into the next run.
+    admin.cli("stream update limited --limits off")
+    admin.cli("quota set --user capped --bytes-in 1GiB")
+    written = -1.0
+    while written != (written := admin.sum_metric("put_bytes_total")):
+        time.sleep(1)
+    return result
 
 
 def create_streams() -> list[str]:
@@ -297,6 +326,7 @@ parser.add_argument("sluice", help=argparse.SUPPRESS)
 parser.add_argument("work", type=Path, help=argparse.SUPPRESS)
 parser.add_argument("names", nargs="*", metavar="NEIGHBOR", help=", ".join(NEIGHBORS))
 parser.add_argument("--seconds", type=int, default=8, help="of each measurement")
+parser.add_argument("--rounds", type=int, default=3)
 parser.add_argument("--rate", type=int, default=500, help="the paced user's records per second")
 parser.add_argument("--records", type=int, default=100000, help="of 1 KiB, in the backlog")
 args = parser.parse_intermixed_args()
@@ -304,28 +334,18 @@ names = args.names or list(NEIGHBORS)
 if not set(names) <= set(NEIGHBORS):
     parser.error(f"the neighbors are {', '.join(NEIGHBORS)}")
 
-admin, control_admin = (
-    User(parse_variables((args.work / f"{cluster}.endpoints").read_text()))
-    for cluster in ("shared", "control")
-)
-paced = [admin.add_user("ann"), control_admin.add_user("ann")]
+admin = User(parse_variables((args.work / "shared.endpoints").read_text()))
+ann = admin.add_user("ann")
 bob, capped = admin.add_user("bob"), admin.add_user("capped")
-if "over-quota" in names:
-    admin.cli("quota set --user capped --bytes-in 1MiB")
 consumers = create_streams()
-measure()  # warms up, and lets compaction finish
+run_paced(ann)  # warms up, and lets compaction finish
 
-print("| Neighbor | Rate | Put p99 (ms) | / alone | / control ", end="")
-print("| End-to-end p99 (ms) | / alone | / control | Goal | Load |")
-print("|---|" + "--:|" * 7 + "---|---|")
-alone, control_alone = measure()
-verdicts = [report("none", alone, control_alone, "")]
-for name in names:
-    metric = NEIGHBORS[name][2]
-    before = admin.sum_metric(metric)
-    with neighbor(name):
-        results = measure()
-        load = admin.sum_metric(metric) - before
-    verdicts.append(report(name, *results, f"{metric} +{load:,.0f}") and load > 0)
-    time.sleep(1)
+results: dict[str, list[Result]] = {name: [] for name in ["none", *names]}
+for _ in range(args.rounds):
+    for name, runs in results.items():
+        runs.append(run_paced(ann) if name == "none" else run_beside(name))
+print("| Neighbor | Rate | Put p99 (ms) | / alone | End-to-end p99 (ms) | / alone ", end="")
+print("| Steal | Goal | Load |")
+print("|---|" + "--:|" * 6 + "---|---|")
+verdicts = [report(name, runs, results["none"]) for name, runs in results.items()]
 sys.exit(0 if all(verdicts) else 1)
