@@ -26,6 +26,8 @@ enum {
     RETRY_MIN_MS = 5,
     RETRY_DEFAULT_MS = 25,
     RETRY_MAX_MS = 1000,
+    RETRY_SLOTS = 64,
+    RETRY_BYTES_PER_MS = 8 << 10, /* for one throttled shard, because each retry is converted */
     FORWARDS_BEFORE_REDIRECT = 200
 };
 
@@ -39,6 +41,9 @@ struct kafka_writers {
     struct kafka_producers producers;
     struct kafka_budget budget;
     uint8_t *buffer; /* KAFKA_LANE_BUFFER_SIZE bytes */
+    struct retry_slot {
+        uint64_t group, free_ms;
+    } retries[RETRY_SLOTS];
 };
 
 struct kafka_writer {
@@ -436,15 +441,32 @@ static void retry_due(struct env_timer *t)
     writer_step(w);
 }
 
+/* A throttled shard names the same time to all its producers. Returns a delay that spreads them. */
+static uint64_t reserve_retry_ms(struct kafka_writers *all, const struct kafka_write *write)
+{
+    const struct kafka_attempt *a = &write->attempt;
+    struct retry_slot *slot = &all->retries[a->group % RETRY_SLOTS];
+    uint64_t now = now_ms(write), delay = retry_delay_ms(a), due = now + delay;
+    if (slot->group == a->group && slot->free_ms > due + RETRY_MAX_MS) {
+        due += env_random_below(all->lane->env, RETRY_MAX_MS);
+    } else {
+        due = slot->group == a->group ? max_u64(due, slot->free_ms) : due;
+        *slot = (struct retry_slot){a->group, due + min_u64(a->bytes / RETRY_BYTES_PER_MS, delay)};
+    }
+    return min_u64(due, send_deadline_ms(write) - 1) - now;
+}
+
 /* Makes all started writes start again after a delay. Returns false if memory is short. */
 static bool schedule_retry(struct kafka_writer *w, struct kafka_write *first)
 {
     if (env_timer_init(w->all->lane->env, &w->retry_timer, retry_due) != 0) {
         return false;
     }
-    env_timer_start_ms(&w->retry_timer, retry_delay_ms(&first->attempt));
+    bool throttled = first->attempt.code == SLUICE_E_THROTTLED;
+    env_timer_start_ms(&w->retry_timer, throttled ? reserve_retry_ms(w->all, first)
+                                                  : retry_delay_ms(&first->attempt));
     w->paused = true;
-    if (first->attempt.code == SLUICE_E_THROTTLED) {
+    if (throttled) {
         w->single_until_ms = now_ms(first) + SHARD_PIPELINE_PAUSE_MS;
     }
     producer_of(first)->confirmed_group = 0;
