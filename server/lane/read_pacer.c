@@ -1,14 +1,38 @@
 /* See read_pacer.h. */
 #include "server/lane/read_pacer.h"
 
+#include "server/access/tenant.h"
 #include "server/lane/lane.h"
 
 enum {
     /* The window holds at least the writes of this fraction of a second, so that readers can catch
      * up with fast producers. */
     WINDOWS_PER_S = 16,
-    NODE_WRITES_MS = 1500
+    NODE_WRITES_MS = 1500,
+    YIELD_MS = 1000,
+    PAUSE_PER_BUSY = 3,  /* yielding reads get a quarter of the lane's time, */
+    READS_PER_WRITE = 8, /* or more if the pauses would limit them to this multiple of the writes */
+    PAUSE_MAX_NS = 50000000
 };
+
+static bool is_yielding(const struct lane *l)
+{
+    return env_now_ms(l->env) < l->read_pacer.yields_until_ms;
+}
+
+static uint64_t busy_ns(struct env *env)
+{
+    uint64_t rested = env_rested_ns(env);
+    return env_clock_ns(env) - rested;
+}
+
+void read_pacer_note_reader(struct lane *l, const struct caller *reader)
+{
+    const struct tenant tenant = reader != NULL ? tenant_of_caller(reader) : (struct tenant){0};
+    if (write_pacer_has_other_writer(l, &tenant)) {
+        l->read_pacer.yields_until_ms = env_now_ms(l->env) + YIELD_MS;
+    }
+}
 
 uint64_t read_pacer_window(const struct lane *l)
 {
@@ -17,14 +41,21 @@ uint64_t read_pacer_window(const struct lane *l)
     if (rate == 0 && env_now_ms(l->env) >= p->node_writes_until_ms) {
         return READ_WINDOW_MAX;
     }
-    return min_u64(max_u64(rate / WINDOWS_PER_S, READ_WINDOW_MIN), READ_WINDOW_MAX);
+    uint64_t least = is_yielding(l) ? READ_WINDOW_YIELDING : READ_WINDOW_MIN;
+    return min_u64(max_u64(rate / WINDOWS_PER_S, least), READ_WINDOW_MAX);
+}
+
+/* A small batch may be large once it is decompressed. */
+static uint64_t least_cost(uint64_t window)
+{
+    return min_u64(window, READ_WINDOW_MIN) / 4;
 }
 
 static bool window_is_open(struct lane *l)
 {
     struct fair_pool *window = &l->read_pacer.window;
     window->limit = read_pacer_window(l);
-    return window->used + READ_COST_MIN <= window->limit;
+    return window->used + least_cost(window->limit) <= window->limit;
 }
 
 static void start_read(struct read_pacer *p, struct backlog_read *read)
@@ -36,7 +67,11 @@ static void start_read(struct read_pacer *p, struct backlog_read *read)
 void read_pacer_submit(struct lane *l, struct backlog_read *read, const struct tenant *tenant)
 {
     struct read_pacer *p = &l->read_pacer;
+    read->cost = max_u64(read->cost, least_cost(read_pacer_window(l)));
     if (p->waiting.n == 0 && window_is_open(l)) {
+        if (p->window.used == 0) {
+            p->busy_ns = busy_ns(l->env);
+        }
         start_read(p, read);
     } else {
         p->window.refusals++;
@@ -44,10 +79,12 @@ void read_pacer_submit(struct lane *l, struct backlog_read *read, const struct t
     }
 }
 
-static void start_waiting_reads(struct env_msg *m)
+static void start_waiting_reads(struct env_timer *pause)
 {
-    struct lane *l = container_of(m, struct lane, read_pacer.next_turn);
+    struct lane *l = container_of(pause, struct lane, read_pacer.pause);
     struct read_pacer *p = &l->read_pacer;
+    env_timer_close(pause);
+    p->busy_ns = busy_ns(l->env);
     p->window.used -= p->finished;
     p->finished = 0;
     while (p->waiting.n > 0 && window_is_open(l)) {
@@ -55,11 +92,31 @@ static void start_waiting_reads(struct env_msg *m)
     }
 }
 
+static uint64_t pause_ns(const struct lane *l)
+{
+    const struct read_pacer *p = &l->read_pacer;
+    uint64_t busy = max_u64(busy_ns(l->env), p->busy_ns) - p->busy_ns;
+    uint64_t rate = READS_PER_WRITE * max_u64(p->written, p->written_before);
+    uint64_t longest = min_u64(p->finished * 1000000000 / max_u64(rate, 1), PAUSE_MAX_NS);
+    return min_u64(PAUSE_PER_BUSY * busy, longest);
+}
+
+static void start_pause(struct env_msg *m)
+{
+    struct lane *l = container_of(m, struct lane, read_pacer.next_turn);
+    struct env_timer *pause = &l->read_pacer.pause;
+    if (is_yielding(l) && !l->closing && env_timer_init(l->env, pause, start_waiting_reads) == 0) {
+        env_timer_start_ns(pause, pause_ns(l));
+    } else {
+        start_waiting_reads(pause);
+    }
+}
+
 void read_pacer_finish(struct lane *l, struct backlog_read *read)
 {
     struct read_pacer *p = &l->read_pacer;
     if (read->cost > 0 && p->finished == 0) {
-        env_post(l->env, &p->next_turn, start_waiting_reads);
+        env_post(l->env, &p->next_turn, start_pause);
     }
     p->finished += read->cost;
     read->cost = 0;

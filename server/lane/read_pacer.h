@@ -9,17 +9,14 @@
 #include "proto/util/fair_queue.h"
 #include "storage/env.h"
 
-enum {
-    READ_WINDOW_MIN = 1 << 20,
-    READ_WINDOW_MAX = 16 << 20,
-    READ_COST_MIN = READ_WINDOW_MIN / 4 /* a small batch may be large once it is decompressed */
-};
+enum { READ_WINDOW_MIN = 1 << 20, READ_WINDOW_MAX = 16 << 20, READ_WINDOW_YIELDING = 128 << 10 };
 
+struct caller;
 struct lane;
 
 struct backlog_read {
     struct fair_entry entry;
-    uint64_t cost; /* in bytes; 0: the read is not paced */
+    uint64_t cost; /* in bytes, raised to a minimum on submission; 0: the read is not paced */
     void (*start)(struct backlog_read *read);
 };
 
@@ -30,10 +27,15 @@ struct read_pacer {
     struct env_msg next_turn;
     uint64_t written, written_before; /* bytes of records, in this second and the previous one */
     uint64_t node_writes_until_ms;    /* another lane has stored records recently */
+    uint64_t yields_until_ms;         /* a user reads a backlog while another one writes */
+    uint64_t busy_ns;                 /* the lane's busy time up to which pauses have been taken */
+    struct env_timer pause;           /* delays the release of `finished` */
 };
 
 /* Returns the size of the window, which is also the limit for one read. */
 uint64_t read_pacer_window(const struct lane *l);
+/* Call before each backlog read. Reads yield while another user writes. `reader` may be NULL. */
+void read_pacer_note_reader(struct lane *l, const struct caller *reader);
 /* Calls read->start in the tenant's turn, possibly within this call. A read cannot be canceled. */
 void read_pacer_submit(struct lane *l, struct backlog_read *read, const struct tenant *tenant);
 /* Ends a read that has started. Has no effect if it is not paced. */

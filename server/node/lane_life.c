@@ -261,6 +261,8 @@ static void look_how_busy(struct lane *l)
     uint64_t percent = rested > l->rested_ns ? (rested - l->rested_ns) * 100 / max_u64(now - l->looked_ns, 1) : 0;
     l->rest_percent = (7 * l->rest_percent + percent) / 8;
     l->metrics.busy = l->rest_percent < LANE_BUSY_PERCENT;
+    uint64_t elapsed = now - l->looked_ns;
+    write_pacer_tick(l, elapsed, elapsed / 100 * (100 - min_u64(percent, 100)));
     l->looked_ns = now;
     l->rested_ns = rested;
 }

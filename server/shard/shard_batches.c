@@ -471,6 +471,9 @@ enum shard_batches_begun shard_batches_read(struct shard_batches *b, uint64_t co
     if (offset == b->needs_offset) {
         least = (uint32_t)max_u64(least, b->needs_bytes);
     }
+    if (backlog > 0) {
+        read_pacer_note_reader(l, b->caller);
+    }
     b->window = backlog > 0 && !b->keeps_size ? read_pacer_window(l) : UINT64_MAX;
     uint64_t want = min_u64(max_u64(max_bytes, 1), b->window);
     b->connection = connection;
@@ -508,7 +511,7 @@ enum shard_batches_begun shard_batches_read(struct shard_batches *b, uint64_t co
         start_read(&read->paced);
     } else {
         const struct tenant turn = b->claim.tenant.user != NULL ? b->claim.tenant : shard_tenant(s);
-        read->paced.cost = max_u64(min_u64(backlog, room), READ_COST_MIN);
+        read->paced.cost = min_u64(backlog, room);
         read_pacer_submit(l, &read->paced, &turn);
     }
     return SHARD_BATCHES_READS;

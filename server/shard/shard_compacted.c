@@ -76,7 +76,9 @@ enum shard_batches_begun shard_compacted_read(struct shard_batches *b, uint64_t 
 {
     struct shard *s = b->shard;
     uint64_t wanted = min_u64(max_u64(max_bytes, 1), REPLY_BYTES_MAX);
-    wanted = min_u64(wanted, read_pacer_window(s->lane) / REBUILD_COST);
+    read_pacer_note_reader(s->lane, b->caller);
+    /* Smaller replies would read the same batch of the copy many times. */
+    wanted = min_u64(wanted, max_u64(read_pacer_window(s->lane), READ_WINDOW_MIN) / REBUILD_COST);
     b->connection = connection;
     uint64_t granted =
         shard_batches_claim(b, b->needs_offset == offset ? max_u64(b->needs_bytes, 1) : 1, wanted);

@@ -51,6 +51,7 @@ static void put_done(struct group_propose *p, int status)
     struct shard *s = r->shard_at;
     if (r->log_share != NULL) {
         gate_release(&s->lane->intake->proposals, r->log_share, r->payload_len);
+        s->lane->write_pacer.committed += r->payload_len;
     }
     if (status == 0) {
         env_point(s->lane->env, POINT_PUT_COMMITTED);
@@ -424,6 +425,9 @@ static bool step_put(struct shard *s, struct request *r)
     r->payload = NULL; /* the Raft log's now */
     if (of_user) {
         r->log_share = gate_take(&s->lane->intake->proposals, r->caller, r->payload_len);
+        if (r->log_share != s->lane->write_pacer.share) {
+            write_pacer_note_writer(s->lane, r->log_share);
+        }
     }
     put->state = PUT_PROPOSED;
     if (user != NULL) {

@@ -92,6 +92,35 @@ STORY(a_lane_with_puts_serves_one_window_of_backlog_per_turn)
     CHECK(shared.lane->read_pacer.window.used == 0);
 }
 
+/* Reads a backlog while the administrator writes. Returns the percentage of time in pauses. */
+static uint64_t measure_pauses(struct world *w, const struct user *reader)
+{
+    struct client *c = sign_in_user(w, reader);
+    const struct read_pacer *pacer = &shared.lane->read_pacer;
+    uint64_t steps = 0, paused = 0;
+    CHECK(put(shared.writer, NULL, 0, 1).code == 0);
+    for (unsigned i = 0; i < FETCHES; i++) {
+        fetch_send(c, 0, 0);
+    }
+    while (steps == 0 || pacer->waiting.n > 0) {
+        sim_run_until(w->sim, sim_now_ns(w->sim) + 10000);
+        steps += pacer->waiting.n > 0;
+        paused += pacer->pause.impl != NULL;
+    }
+    await_fetches(c);
+    return 100 * paused / steps;
+}
+
+STORY(backlog_reads_pause_only_for_the_writes_of_another_user)
+{
+    open_backlog(w);
+    sim_host_set_busy(w->nodes[0].host, true);
+    CHECK(measure_pauses(w, &shared.admin) == 0);
+    shared.window_peak = 0;
+    uint64_t percent = measure_pauses(w, &shared.bob);
+    CHECK(percent > 60 && percent < 90 && shared.window_peak <= READ_WINDOW_YIELDING);
+}
+
 STORY(an_idle_lane_reads_many_backlogs_at_once)
 {
     open_backlog(w);
@@ -137,7 +166,7 @@ STORY(tail_readers_do_not_wait_and_backlog_readers_take_turns)
 STORY(a_scan_does_not_evict_the_tail_from_the_cache)
 {
     open_backlog(w);
-    struct client *c = sign_in_user(w, &shared.ann);
+    struct client *c = sign_in_user(w, &shared.admin);
     CHECK(fetch(c, BACKLOG_BATCHES, 0).code == 0 && put(shared.writer, NULL, 0, 1).code == 0);
     for (uint64_t offset = 0; offset < BACKLOG_BATCHES / 2; offset++) {
         CHECK(fetch(c, offset, 0).code == 0);
@@ -337,6 +366,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_lane_with_puts_serves_one_window_of_backlog_per_turn),
+        cmocka_unit_test(backlog_reads_pause_only_for_the_writes_of_another_user),
         cmocka_unit_test(an_idle_lane_reads_many_backlogs_at_once),
         cmocka_unit_test(tail_readers_do_not_wait_and_backlog_readers_take_turns),
         cmocka_unit_test(a_scan_does_not_evict_the_tail_from_the_cache),
