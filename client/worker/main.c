@@ -44,6 +44,9 @@ int main(int argc, char **argv)
     if (!s3_role_check_grants(settings.s3_role_buckets, err)) {
         return fail_settings(err);
     }
+    if (settings.zone[0] != '\0') {
+        setenv("SLUICE_ZONE", settings.zone, 1); /* for every client that the worker opens */
+    }
     signal(SIGPIPE, SIG_IGN);
     sigset_t stop_signals;
     sigemptyset(&stop_signals);

@@ -10,6 +10,7 @@
 #include "proto/util/err.h"
 #include "proto/util/ini.h"
 #include "proto/version.h"
+#include "proto/zone.h"
 
 enum { FILE_MAX = 1 << 20, FUNCTION_IDLE_MS = 300000, SECONDS_MAX = 3600, STATEMENTS_MAX = 100 };
 
@@ -257,6 +258,9 @@ int worker_settings_load(struct worker_settings *s, int argc, char **argv, char 
     if (s->file_directory[0] != '\0' && s->file_directory[0] != '/') {
         return err_code(-1, err, "file-directory: '%.60s' is not an absolute path",
                         s->file_directory);
+    }
+    if (strlen(s->zone) > ZONE_NAME_MAX) {
+        return err_code(-1, err, "zone: '%.60s' is longer than %d bytes", s->zone, ZONE_NAME_MAX);
     }
     if ((s->cert[0] == '\0') != (s->key[0] == '\0')) {
         return err_code(-1, err, "cert and key must be set together");

@@ -25,6 +25,7 @@
       "permission.") \
     X(key, "key", "", "PEM file with the private key of cert.") \
     X(name, "name", "", "Name of the worker in lists and logs. Empty: the host name.") \
+    X(zone, "zone", "", "Zone whose replicas the jobs read. Empty: the value of SLUICE_ZONE.") \
     X(metrics, "metrics", "127.0.0.1:4573", \
       "Listen address for Prometheus metrics. Empty: disabled.") \
     X(memory, "memory", "512MiB", \
