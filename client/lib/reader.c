@@ -72,7 +72,8 @@ struct sluice_reader {
     struct env_timer timer;
     uint64_t due_ns;         /* when it was to run */
     struct env_task task;
-    bool nearby, skips_zone; /* `node` was chosen by zone_choose(); it is not until a fetch works */
+    bool nearby;             /* zone_choose() has chosen `node` */
+    bool skips_zone;         /* until another node has served a fetch */
     uint64_t min_end;        /* the shard's end in the last position reply */
 };
 

@@ -11,6 +11,7 @@
 
 Endpoints and credentials come from the environment, as for the ``sluice`` command:
 SLUICE_ENDPOINTS, SLUICE_CA, SLUICE_CERT, SLUICE_KEY, AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY.
+With SLUICE_ZONE, records are read from a replica in that zone.
 """
 
 from ._errors import Error
