@@ -3,6 +3,7 @@
  *   START -> (needs a shard: MAP, until the stream's map is known) -> SENT -> answer: done, or WAIT for a while -> SENT ...
  *
  * Every error goes through call_answered(): the retry column of proto/error.h decides, within the call's time. */
+#include <stdio.h>
 #include <stdlib.h>
 
 #include "client/lib/client_impl.h"
@@ -34,6 +35,7 @@ struct call {
     struct env_timer timer;
     sluice_call_cb cb;
     void *user;
+    char not_ready[256]; /* the last NOT_READY reply, which an unreachable node must not hide */
 };
 
 static void call_try(struct call *k);
@@ -153,6 +155,9 @@ static void call_answered(struct request *r, const struct answer *a)
     k->client->stats.retries++;
     k->last_code = a->code;
     strncpy(k->last_text, a->message, sizeof k->last_text - 1);
+    if (a->code == SLUICE_E_NOT_READY) {
+        strncpy(k->not_ready, a->message, sizeof k->not_ready - 1);
+    }
     k->failed = k->node;
     if (k->stream != NULL) {
         target_learn(&k->target, k->stream, k->shard, k->node, a);
@@ -207,11 +212,13 @@ static void call_try(struct call *k)
         char unreachable[sizeof k->last_text];
         nodes_out_of_reach(c, unreachable, sizeof unreachable);
         bool nobody = code == SLUICE_E_NO_CONNECTION || code == SLUICE_E_TIMEOUT;
-        call_fail(k, code,
-                  nobody && unreachable[0] != '\0' ? unreachable
-                  : k->last_text[0] != '\0'        ? k->last_text
-                                                   : "timed out waiting for a reply from a node",
-                  "");
+        const char *reason = nobody && unreachable[0] != '\0' ? unreachable
+                             : k->last_text[0] != '\0'
+                                 ? k->last_text
+                                 : "timed out waiting for a reply from a node";
+        char both[sizeof k->last_text];
+        snprintf(both, sizeof both, "%s; another attempt: %.320s", k->not_ready, reason);
+        call_fail(k, code, nobody && strstr(reason, k->not_ready) == NULL ? both : reason, "");
         return;
     }
     if (k->stream != NULL && !k->stream->known) {
