@@ -147,6 +147,24 @@ def dropped_lines() -> None:
     soon("the function's own log has the count", count_reported, dropped)
 
 
+def storage_quota() -> None:
+    group = create_function("full", client.create_user("hoarder", {"*": "*"}))
+    invoke("full", "pass")
+    await_messages(group, "REPORT")
+    sluice("quota set --user hoarder --stored-bytes 1")
+    until(20, lambda: any(user.get("refusing_puts") for user in sluice("quota usage")["users"]))
+    invoke("full", "pass")
+    reported = until(20, lambda: "storage quota of user" in str(sluice("function logs full")))
+    check("the quota is reported", reported)
+    invoke("full", "print(('x' * 99999 + '\\n') * 199)")
+    sluice("quota delete --user hoarder")
+    (notice,) = await_messages(group, "SLUICE_LOGS_DROPPED")
+    dropped = int(re.findall(r"\d+", notice)[0])
+    equal("each line is stored or counted", len(messages(group)) - 1 + dropped, 1 + 9 + 200)
+    reported = until(20, lambda: "events are missing" in str(sluice("function logs full")))
+    check("the loss is reported", reported)
+
+
 class Bucket(mock_http.Handler):
     protocol_version = "HTTP/1.0"
     status = 403
@@ -253,4 +271,4 @@ def node_loss() -> None:
 
 
 parts = delivery, mapping, text_format, json_format, role_and_version, tail, dropped_lines
-run("job logs", *parts, metrics, idle_output, node_loss)
+run("job logs", *parts, metrics, idle_output, storage_quota, node_loss)
