@@ -72,7 +72,7 @@ static bool is_valid_name_of(enum iam_resource type, const char *name)
     }
     size_t n =
         strspn(name, "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789._~%:/[]-");
-    return n <= IAM_POLICY_NAME_MAX && name[n] == '\0' && strcspn(name, ":/") > 0 &&
+    return n <= IAM_PROVIDER_NAME_MAX && name[n] == '\0' && strcspn(name, ":/") > 0 &&
            strstr(name, "//") == NULL;
 }
 
@@ -100,7 +100,8 @@ void iam_arn_format(char out[IAM_ARN_SIZE], enum iam_resource type, const char *
                     const char *account, const char *path, const char *name)
 {
     snprintf(out, IAM_ARN_SIZE, "arn:%.16s:iam::%.12s:%s%.*s%.*s", partition, account,
-             iam_resource_noun(type), IAM_PATH_MAX, path, IAM_POLICY_NAME_MAX, name);
+             iam_resource_noun(type), IAM_PATH_MAX, path,
+             type == IAM_ON_PROVIDER ? IAM_PROVIDER_NAME_MAX : IAM_POLICY_NAME_MAX, name);
 }
 
 bool iam_url_is_loopback(const char *url)

@@ -16,7 +16,8 @@ enum {
     IAM_SESSION_MAX_S = 43200,
     IAM_CLIENT_IDS_MAX = 100,
     IAM_THUMBPRINTS_MAX = 5,
-    IAM_WEB_TOKEN_MAX = 20000
+    IAM_WEB_TOKEN_MAX = 20000,
+    IAM_PROVIDER_NAME_MAX = 255
 };
 
 #define IAM_NAME_CHARACTERS "characters from A-Z a-z 0-9 + = , . @ _ -"
@@ -100,7 +101,7 @@ bool iam_path_is_valid(const char *path);
 struct iam_name {
     char account[13]; /* IAM_AWS_ACCOUNT for an AWS managed policy */
     char path[IAM_PATH_MAX + 1];
-    char name[IAM_POLICY_NAME_MAX + 1];
+    char name[IAM_PROVIDER_NAME_MAX + 1];
 };
 
 /* Parses an ARN, or a plain name, for which account and path are empty. Returns false if the

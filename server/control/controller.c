@@ -392,6 +392,7 @@ static void on_tick(struct env_timer *t)
         controller_keys_step(c);
         controller_access_step(c);
         policy_review_step(c);
+        iam_store_provider_keys(c);
         nudge(c);
     }
     reports_tick(c);

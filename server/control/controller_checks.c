@@ -362,7 +362,7 @@ static int check_access(struct call *call, void *message, const char **why)
         return invalid(why,
                        "a user name must have 1 to 64 characters from A-Z a-z 0-9 + = , . @ _ -");
     }
-    if (m->kind >= SLUICE__ACCESS_CHANGE__KIND__POLICY_SET && !iam_name_is_valid(m->policy, ACCESS_NAME_MAX)) {
+    if (m->kind >= SLUICE__ACCESS_CHANGE__KIND__POLICY_SET && !iam_name_is_valid(m->policy, IAM_POLICY_NAME_MAX)) {
         return invalid(
             why, "a policy name must have 1 to 128 characters from A-Z a-z 0-9 + = , . @ _ -");
     }

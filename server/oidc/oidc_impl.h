@@ -20,6 +20,7 @@ struct oidc_provider {
     /* sign_on_service.requests at the start of the last refresh, and of the last successful one. */
     uint64_t started_after, current_for;
     char error[ERR_MAX]; /* of the last refresh; empty if it succeeded */
+    bool unstored;       /* `keys` were fetched after the last change of info->fetched_jwks */
 };
 
 /* A request is in one stage at a time, and counts in that stage's pool. */

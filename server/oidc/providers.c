@@ -2,11 +2,13 @@
 #include <stdlib.h>
 
 #include "proto/aws_partition.h"
+#include "proto/message.h"
 #include "proto/unpack.h"
 #include "proto/util/str.h"
 #include "server/oidc/oidc_impl.h"
 
 enum { REFRESH_MIN_MS = 3000, REFRESH_MAX_MS = 300000, ENDPOINT_MAX = 1024 };
+enum { STORED_KEYS_MAX = 64 << 10 };
 
 void provider_format_arn(const struct oidc_provider *p, char arn[IAM_ARN_SIZE])
 {
@@ -28,6 +30,63 @@ struct oidc_provider *provider_find(const struct sign_on_service *s, const char 
     return p;
 }
 
+/* ---- the keys in the access state ---- */
+
+/* Returns NULL if there are none. */
+static json_t *parse_stored_keys(const Sluice__OidcProvider *info)
+{
+    char err[ERR_MAX];
+    return web_keys_parse(info->fetched_jwks, strlen(info->fetched_jwks), err);
+}
+
+/* Some providers list their keys in a random order. */
+static bool contains_keys(const json_t *all, const json_t *wanted)
+{
+    bool found = true;
+    for (size_t i = 0; found && i < json_array_size(wanted); i++) {
+        found = false;
+        for (size_t k = 0; !found && k < json_array_size(all); k++) {
+            found = json_equal(json_array_get(all, k), json_array_get(wanted, i));
+        }
+    }
+    return found;
+}
+
+/* Returns NULL if the stored keys are current. A set that is too large deletes them. */
+static uint8_t *pack_changed_keys(const struct oidc_provider *p, size_t *n)
+{
+    json_t *set = json_pack("{s:O}", "keys", p->keys), *stored = parse_stored_keys(p->info);
+    char *text = json_dumps(set, JSON_COMPACT), none[] = "";
+    const json_t *keys = text != NULL && strlen(text) <= STORED_KEYS_MAX ? p->keys : NULL;
+    Sluice__OidcProvider next = *p->info;
+    next.fetched_jwks = keys != NULL ? text : none;
+    uint8_t *body = contains_keys(stored, keys) && contains_keys(keys, stored)
+                        ? NULL
+                        : message_pack(&next.base, n);
+    free(text);
+    json_decref(stored);
+    json_decref(set);
+    return body;
+}
+
+uint8_t *sign_on_take_changed_keys(struct lane *zero, struct access_entry *out)
+{
+    struct oidc_provider *p = zero->sign_on != NULL ? TAILQ_FIRST(&zero->sign_on->providers) : NULL;
+    for (; p != NULL; p = TAILQ_NEXT(p, link)) {
+        size_t n = 0;
+        uint8_t *body = p->unstored ? pack_changed_keys(p, &n) : NULL;
+        p->unstored = false;
+        if (body != NULL) {
+            *out = (struct access_entry){
+                .type = ACCESS_PROVIDER, .known = p->index, .body = body, .n = (uint32_t)n};
+            memcpy(out->account, p->name.account, sizeof out->account);
+            memcpy(out->name, p->name.name, sizeof out->name);
+            return body;
+        }
+    }
+    return NULL;
+}
+
 /* ---- refreshing ---- */
 
 static void fail_refresh(struct oidc_provider *p, const char *what, const char *reason)
@@ -40,6 +99,9 @@ static void fail_refresh(struct oidc_provider *p, const char *what, const char *
         log_warn(&l->log, "cannot refresh the keys of an OpenID Connect provider",
                  "provider=%s reason=\"%s\"", p->name.name,
                  log_quoted(quoted, sizeof quoted, p->error));
+    }
+    if (p->keys == NULL) { /* not earlier, because the provider may have retired some of them */
+        p->keys = parse_stored_keys(p->info);
     }
     l->metrics.oidc_refresh_failures_total++;
     p->due_ms = env_now_ms(l->env) + REFRESH_MIN_MS;
@@ -77,6 +139,7 @@ static void on_keys(void *arg, const struct remote_response *response)
     }
     json_decref(p->keys);
     p->keys = keys;
+    p->unstored = true;
     p->error[0] = '\0';
     p->current_for = p->started_after;
     p->due_ms = p->started_ms + get_interval_ms(response);
@@ -106,7 +169,7 @@ static bool is_safe_endpoint(const struct oidc_provider *p, const char *url)
 static bool check_discovery(const struct oidc_provider *p, json_t *document, char err[ERR_MAX])
 {
     if (strcmp(web_get_string(document, "issuer"), p->info->url) != 0) {
-        return err_fail(err, "its issuer '%.140s' is not exactly the provider's URL",
+        return err_fail(err, "its issuer '%.300s' is not exactly the provider's URL",
                         web_get_string(document, "issuer"));
     }
     if (!is_safe_endpoint(p, web_get_string(document, "authorization_endpoint")) ||
@@ -183,6 +246,7 @@ static void forget_fetched(struct oidc_provider *p)
     p->http = NULL;
     p->discovery = p->keys = NULL;
     p->due_ms = p->current_for = 0;
+    p->unstored = false;
     p->error[0] = '\0';
 }
 
@@ -210,6 +274,12 @@ static void load_provider(struct oidc_provider *p, const struct access_object *o
         if (info->jwks[0] != '\0') {
             p->keys = web_keys_parse(info->jwks, strlen(info->jwks), p->error);
             p->current_for = UINT64_MAX;
+        }
+    } else if (strcmp(old->fetched_jwks, info->fetched_jwks) != 0) {
+        p->unstored = false;
+        if (p->error[0] != '\0') { /* the controller's leader has newer keys */
+            json_decref(p->keys);
+            p->keys = parse_stored_keys(info);
         }
     }
     p->info = info;

@@ -3,6 +3,7 @@
 #define SLUICE_OIDC_SIGN_ON_H
 
 #include "server/lane/lane.h"
+#include "server/state/access_state.h"
 #include "sluice.pb-c.h"
 
 /* Valid during the callback. */
@@ -39,6 +40,9 @@ void sign_on_forget(struct sign_on *request);
 
 /* Follows the lane's providers, and refreshes their keys when that is due. */
 void sign_on_tick(struct lane *zero);
+/* Returns the body of an entry that stores a provider's newly fetched keys, which the caller frees,
+ * and fills `out`. Returns NULL if no keys have changed. Each refresh yields at most one entry. */
+uint8_t *sign_on_take_changed_keys(struct lane *zero, struct access_entry *out);
 /* Fails all requests, and frees everything. */
 void sign_on_close(struct lane *zero);
 

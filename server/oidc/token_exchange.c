@@ -123,7 +123,7 @@ static void add_role(void *arg, const Sluice__RoleInfo *role)
 static int find_roles(struct token_exchange *x)
 {
     struct sign_on *r = x->r;
-    err_set(r->err, "no OpenID Connect provider is registered for the issuer %.140s%s",
+    err_set(r->err, "no OpenID Connect provider is registered for the issuer %.300s%s",
             x->token.issuer, x->wanted.account[0] != '\0' ? " in the role's account" : "");
     struct oidc_provider *p;
     TAILQ_FOREACH(p, &r->service->providers, link)

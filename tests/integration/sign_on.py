@@ -92,7 +92,7 @@ def providers() -> None:
     listed = iam.list_open_id_connect_providers()["OpenIDConnectProviderList"]
     equal("the list", listed, [{"Arn": ARN}, {"Arn": f"{ARN}/realm/"}])
     refused("a duplicate", "EntityAlreadyExists", create, Url=url)
-    for bad in company.name + "/x", f"{url}?a", f"http://u@{company.name}", url + "x" * 128:
+    for bad in company.name + "/x", f"{url}?a", f"http://u@{company.name}", url + "x" * 255:
         refused(bad, "ValidationError", create, Url=bad)
     refused("a bad thumbprint", "ValidationError", create, Url=url + "x", ThumbprintList=["0"])
     for option, value, text in (
@@ -167,7 +167,7 @@ def accounts() -> None:
 
 def kubernetes() -> None:
     """A pod's token with static keys: boto3, the CLI and a worker."""
-    issuer = f"{company.issuer}/kubernetes"
+    issuer = "http://" + f"{company.name}/kubernetes".ljust(255, "s")  # the longest
     keys = company.browser().open(f"{company.issuer}/jwks").read().decode()
     sluice("provider", "create", issuer, "--client-id=pods", "--keys=-", text=keys)
     create_role("pod", issuer, "sub=system:serviceaccount:*:app", "kubernetes.io.namespace=shop")
@@ -190,7 +190,8 @@ def kubernetes() -> None:
         error = run_cli(noun, "list", **{"SLUICE_TOKEN_FILE": path} | more)
         check(expected, expected in error, error)
     run_worker(path)
-    equal("no request", company.count_requests("/kubernetes/.well-known/openid-configuration"), 0)
+    discovery = f"{urlsplit(issuer).path}/.well-known/openid-configuration"
+    equal("no request", company.count_requests(discovery), 0)
 
 
 def run_worker(token_file: str) -> None:
@@ -362,13 +363,42 @@ def node_loss() -> None:
     company.set_state("hanging")
     for action in "start", "stop", "start":  # with a request to the provider in flight
         cluster(action, str(leader))
-    company.set_state("up")
     check("the restarted node", until(20, lambda: assume(analyst(), node=leader).outcome == OK))
+    company.set_state("up")
+
+
+def replacement() -> None:
+    """A node with an empty disk joins during an outage."""
+    provider = register(Provider(), "lasting")
+    retired = analyst(provider)
+    policy = document({"Action": "kinesis:CreateStream", "Resource": "*"})
+    session = aws("sts").assume_role_with_web_identity(
+        RoleArn=f"{IAM}role/lasting", RoleSessionName="ab", WebIdentityToken=retired, Policy=policy
+    )["Credentials"]
+    provider.rotate(keep=False)
+    equal("a new key", outcomes(analyst(provider), "lasting"), {OK})
+    sluice("quota", "set", "--role", "lasting", "--shards", "1")
+    provider.set_state("down")
+    with mock.patch.dict(os.environ, dict(re.findall(r"(\w+_ENDPOINTS)=(\S+)", cluster("add")))):
+        client_native.NODES[4] = addresses("SLUICE_ENDPOINTS")[4]
+        endpoint = os.environ["SLUICE_ENDPOINTS"].split(",")[3]
+    cluster("remove", "3")
+    equal("the stored key", sign_on(4, kind="ASSUME", token=analyst(provider)).outcome, OK)
+    equal("a retired key", sign_on(4, kind="ASSUME", token=retired).outcome, "NOT_READY")
+    run = functools.partial(
+        run_cli,
+        SLUICE_ENDPOINTS=endpoint,
+        AWS_ACCESS_KEY_ID=session["AccessKeyId"],
+        AWS_SECRET_ACCESS_KEY=session["SecretAccessKey"],
+        AWS_SESSION_TOKEN=session["SessionToken"],
+    )
+    check("the session policy", "no session policy" in run("stream", "list"))
+    check("the quota", "shard quota" in run("stream", "create", "x", "--shards", "2"))
 
 
 PARTS = [providers, tokens, accounts, kubernetes, session_policies, codes, kafka_sessions]
 PARTS += [key_sets, claim_shapes, client_methods, user_files]
-PARTS += [librdkafka, rotation, outage, overload, restore, node_loss]
+PARTS += [librdkafka, rotation, outage, overload, restore, node_loss, replacement]
 for part in PARTS:
     if part.__name__ in sys.argv[1:] or not sys.argv[1:]:
         part()

@@ -447,7 +447,10 @@ static int make_body(struct restore *x, const struct keyring *old, ProtobufCBina
                  iam_trusts_providers(((Sluice__RoleInfo *)m)->trust_policy)))) {
         code = invalid(x, "single sign-on needs a newer version on all nodes: finish the upgrade");
     } else if (type == ACCESS_PROVIDER) {
-        char context[IAM_ARN_SIZE];
+        char context[IAM_ARN_SIZE], *keys = ((Sluice__OidcProvider *)m)->fetched_jwks;
+        if (keys[0] != '\0') {
+            keys[0] = '\0'; /* the provider may have retired them long ago */
+        }
         code = reseal(x, old, provider_get_context(o->account, o->name, context),
                       &((Sluice__OidcProvider *)m)->sealed_secret);
     }
@@ -535,7 +538,8 @@ static int restore_object(struct restore *x)
     if (type == ACCESS_FREED_NAMES) {
         return restore_freed_names(x, o->body);
     }
-    bool named = o->name[0] != '\0' && strlen(o->name) <= ACCESS_NAME_MAX && account_ok(o->account);
+    bool named =
+        o->name[0] != '\0' && strlen(o->name) <= access_name_max(type) && account_ok(o->account);
     bool known = (type >= ACCESS_USER && type <= ACCESS_JOB) || type == ACCESS_ROLE ||
                  type == ACCESS_PROVIDER;
     if (!known || !named || o->body.len == 0 || o->body.len > access_body_max(type, o->name)) {

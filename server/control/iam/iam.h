@@ -27,6 +27,8 @@ size_t iam_find_pair(Sluice__Tag *const *pairs, size_t n, const char *key);
 /* Creates the first administrator if the cluster needs one. */
 void controller_access_step(struct controller *c);
 void controller_access_close(struct controller *c);
+/* Stores the keys that this node has fetched from a provider, if they have changed. */
+void iam_store_provider_keys(struct controller *c);
 /* Logs the stored policies that this version would refuse. */
 void policy_review_step(struct controller *c);
 /* Returns true if the document is a trust policy with a Federated principal. */

@@ -88,7 +88,7 @@ static bool check_fields(const struct call *call, const Sluice__IamRequest *m, c
             return err_fail(err,
                             "malformed URL or ARN of a provider: a URL has no user, query or "
                             "fragment, and at most %d characters after https://",
-                            IAM_POLICY_NAME_MAX);
+                            IAM_PROVIDER_NAME_MAX);
         }
         bool role = op->resource == IAM_ON_ROLE;
         return err_fail(err, "malformed %s name or ARN: a name has 1 to %d " IAM_NAME_CHARACTERS,

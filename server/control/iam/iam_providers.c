@@ -9,6 +9,7 @@
 #include "server/control/iam/iam_impl.h"
 #include "server/keys/keyring.h"
 #include "server/keys/keys.h"
+#include "server/oidc/sign_on.h"
 
 enum { PROVIDERS_MAX = 100, CLIENT_ID_MAX = 255, THUMBPRINT_SIZE = 40, DOCUMENT_MAX = 32 << 10 };
 
@@ -165,9 +166,13 @@ static int update_provider(struct iam_context *x)
     if (x->m->n_client_ids > 0) {
         x->provider->n_client_ids = 0;
     }
+    const char *ca = x->provider->ca;
     int code = change_client_ids(x, true);
     for (size_t i = 0; i < x->m->n_settings && code == SLUICE_E_OK; i++) {
         code = apply_setting(x, x->m->settings[i]);
+    }
+    if (strcmp(ca, x->provider->ca) != 0 || x->provider->jwks[0] != '\0') {
+        x->provider->fetched_jwks = iam_alloc(x, 1, 1); /* their source is no longer trusted */
     }
     return code;
 }
@@ -233,6 +238,24 @@ int iam_change_provider(struct iam_context *x)
                           p->sign_in_client);
 }
 
+/* If the entry fails, the next refresh causes another one. */
+static void ignore_result(void *arg, int code, const struct controller_result *r)
+{
+    (void)arg, (void)code, (void)r;
+}
+
+void iam_store_provider_keys(struct controller *c)
+{
+    struct controller_entry e = {.kind = CONTROLLER_ACCESS};
+    uint8_t *body = controller_proposing(c, CONTROLLER_ACCESS)
+                        ? NULL
+                        : sign_on_take_changed_keys(c->o.node->lanes[0], &e.access);
+    if (body != NULL) {
+        controller_propose(c, &e, ignore_result, c);
+    }
+    free(body);
+}
+
 /* ---- replies ---- */
 
 static void add_provider(struct iam_context *x, Sluice__IamReply *reply, Sluice__OidcProvider *p,
@@ -246,6 +269,7 @@ static void add_provider(struct iam_context *x, Sluice__IamReply *reply, Sluice_
     iam_arn_format(p->arn, IAM_ON_PROVIDER, x->partition, x->target.account, "/", name);
     p->has_secret = p->sealed_secret.len > 0;
     p->sealed_secret.len = 0;
+    p->fetched_jwks = iam_alloc(x, 1, 1);
     reply->providers = iam_insert(x, reply->providers, &reply->n_providers, reply->n_providers, p);
 }
 

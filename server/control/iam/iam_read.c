@@ -7,7 +7,7 @@
 #include "server/access/aws_policies.h"
 #include "server/control/iam/iam_impl.h"
 
-enum { PAGE_DEFAULT = 100, PAGE_BYTES = 2 << 20, KEY_SIZE = IAM_POLICY_NAME_MAX + 8 };
+enum { PAGE_DEFAULT = 100, PAGE_BYTES = 2 << 20, KEY_SIZE = ACCESS_NAME_MAX + 8 };
 
 /* ---- pagination ---- */
 
