@@ -3,13 +3,14 @@
 
 #include <jose/b64.h>
 #include <jose/jws.h>
+#include <openssl/bn.h>
 #include <openssl/err.h>
 
 #include "proto/iam.h"
 #include "proto/util/json_scan.h"
 #include "proto/util/str.h"
 
-enum { KEYS_MAX = 100, ATTEMPTS_MAX = 4, RSA_BYTES_MIN = 256 };
+enum { KEYS_MAX = 100, ATTEMPTS_MAX = 4, RSA_BYTES_MIN = 256, RSA_BYTES_MAX = 2048 };
 #define TIME_MAX_S 1e12
 
 const char *web_get_string(const json_t *object, const char *member)
@@ -164,8 +165,8 @@ static void remove_empty_members(json_t *key)
 }
 
 /* Converts padded or standard base64, which some providers publish, to base64url. Returns the
- * number's size in bytes, or 0 if it is malformed. */
-static size_t normalize_number(json_t *key, const char *member)
+ * number, which the caller frees, or NULL if it is malformed. */
+static BIGNUM *normalize_number(json_t *key, const char *member)
 {
     char *text = xstrdup(web_get_string(key, member));
     size_t n = strcspn(text, "=");
@@ -174,18 +175,45 @@ static size_t normalize_number(json_t *key, const char *member)
     }
     json_object_set_new(key, member, json_stringn(text, n));
     size_t size = jose_b64_dec(json_object_get(key, member), text, n);
+    BIGNUM *number =
+        size > 0 && size <= RSA_BYTES_MAX ? BN_bin2bn((uint8_t *)text, (int)size, NULL) : NULL;
     free(text);
-    return size != SIZE_MAX ? size : 0;
+    return number;
+}
+
+/* Returns true for a factorable modulus of CVE-2017-15361 (ROCA). From 2048 bits, such a modulus is
+ * a power of 65537 modulo each prime up to 701. */
+static bool has_roca_fingerprint(const BIGNUM *modulus)
+{
+    for (unsigned p = 3; p <= 701; p += 2) {
+        unsigned factor = 3, power = 1;
+        while (p % factor != 0) {
+            factor += 2;
+        }
+        for (BN_ULONG residue = factor == p ? BN_mod_word(modulus, p) : 1; power != residue;) {
+            power = power * 65537 % p;
+            if (power == 1) {
+                return false;
+            }
+        }
+    }
+    return true;
 }
 
 /* Returns false unless the key can verify signatures. */
 static bool normalize_key(json_t *key)
 {
-    bool rsa = member_equals(key, "kty", "RSA") && normalize_number(key, "n") >= RSA_BYTES_MIN &&
-               normalize_number(key, "e") > 0;
-    bool ec = member_equals(key, "kty", "EC") && normalize_number(key, "x") > 0 &&
-              normalize_number(key, "y") > 0;
-    return (rsa || ec) && member_is_absent_or(key, "use", "sig");
+    bool rsa = member_equals(key, "kty", "RSA");
+    BIGNUM *first = normalize_number(key, rsa ? "n" : "x");
+    BIGNUM *second = normalize_number(key, rsa ? "e" : "y");
+    /* With the exponent 1, anyone could sign. */
+    bool usable = first != NULL && second != NULL &&
+                  (rsa ? BN_num_bytes(first) >= RSA_BYTES_MIN && BN_num_bits(second) > 1 &&
+                             !has_roca_fingerprint(first)
+                       : member_equals(key, "kty", "EC"));
+    BN_free(first);
+    BN_free(second);
+    return usable && member_is_absent_or(key, "use", "sig");
 }
 
 json_t *web_keys_parse(const char *jwks, size_t n, char err[ERR_MAX])

@@ -1,4 +1,7 @@
 /* OpenID Connect: the stored provider, signatures, URLs, and trust policies. */
+#include <openssl/bn.h>
+#include <openssl/evp.h>
+
 #include "server/access/web_identity.h"
 #include "server/policy/policy.h"
 #include "tests/unit/server/server_access_fixture.h"
@@ -28,6 +31,7 @@ static void test_stored_keys_accept_only_the_unchanged_token(void **state)
              p->client_ids[0], p->thumbprints[0], p->tags[0]->value, p->ca, p->sign_in_client,
              p->scopes, p->sealed_secret.len);
     assert_string_equal(err, "https://id.test/a 1000 app t v c app openid 2");
+    assert_string_equal(p->fetched_jwks, "{\"keys\":[]}");
     json_t *keys = web_keys_parse(p->jwks, strlen(p->jwks), err);
     n = golden_read("server_web_token_fuzz.token", token, sizeof token);
     assert_true(is_accepted((char *)token, keys));
@@ -42,6 +46,50 @@ static void test_stored_keys_accept_only_the_unchanged_token(void **state)
     }
     json_decref(keys);
     sluice__oidc_provider__free_unpacked(p, NULL);
+}
+
+static bool is_usable_key(const uint8_t modulus[256], const char *exponent)
+{
+    char err[ERR_MAX];
+    uint8_t n[SIZE];
+    EVP_EncodeBlock(n, modulus, 256);
+    json_t *set = json_pack("{s:[{s:s, s:s, s:s}]}", "keys", "kty", "RSA", "n", n, "e", exponent);
+    char *text = json_dumps(set, 0);
+    json_t *keys = web_keys_parse(text, strlen(text), err);
+    bool usable = json_array_size(keys) == 1;
+    json_decref(keys);
+    json_decref(set);
+    free(text);
+    return usable;
+}
+
+static void test_weak_rsa_keys_are_ignored(void **state)
+{
+    (void)state;
+    uint8_t modulus[256] = {[0] = 0x80, [255] = 1};
+    assert_true(is_usable_key(modulus, "AQAB") && is_usable_key(modulus, "Aw"));
+    assert_false(is_usable_key(modulus, "AQ") || is_usable_key(modulus, "AAAB"));
+    modulus[0] = 0;
+    modulus[200] = 0x80;
+    assert_false(is_usable_key(modulus, "AQAB")); /* padded with zeros */
+
+    BIGNUM *n = NULL; /* 65537^127 plus a multiple of every small prime has ROCA's fingerprint */
+    BIGNUM *multiple = NULL;
+    assert_true(BN_dec2bn(&n, "1") && BN_dec2bn(&multiple, "1"));
+    for (unsigned i = 2; i <= 701; i++) {
+        BN_mul_word(n, i <= 128 ? 65537 : 1);
+        unsigned factor = 2;
+        while (i % factor != 0) {
+            factor++;
+        }
+        BN_mul_word(multiple, factor == i ? i : 1);
+    }
+    BN_lshift(multiple, multiple, 2048 - BN_num_bits(multiple));
+    BN_add(n, n, multiple);
+    assert_int_equal(BN_bn2binpad(n, modulus, sizeof modulus), sizeof modulus);
+    assert_false(is_usable_key(modulus, "AQAB"));
+    BN_free(multiple);
+    BN_free(n);
 }
 
 static void test_plain_http_needs_loopback(void **state)
@@ -159,6 +207,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_stored_keys_accept_only_the_unchanged_token),
+        cmocka_unit_test(test_weak_rsa_keys_are_ignored),
         cmocka_unit_test(test_plain_http_needs_loopback),
         cmocka_unit_test(test_trust_policies),
     };
