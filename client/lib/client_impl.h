@@ -30,6 +30,7 @@ struct answer {
     uint32_t retry_after_ms;
     struct frame *frame;
     struct frame_reader *reader; /* to take the payload from */
+    bool over_quota;             /* Error.over_quota */
 };
 typedef void (*request_done)(struct request *r, const struct answer *a);
 

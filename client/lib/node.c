@@ -391,6 +391,7 @@ static void deliver(struct wire *w, struct request *r, struct frame *f)
             a.leader_node = e->leader_node;
             a.leader_address = e->leader_address;
             a.retry_after_ms = e->retry_after_ms;
+            a.over_quota = e->over_quota;
         }
         a.frame = NULL;
     } else if (!answers(r, f->kind)) {

@@ -157,6 +157,7 @@ struct sluice_producer {
     struct sluice_producer_stats stats;
     int limit_code; /* of the last THROTTLED or NO_SPACE reply */
     char limit_text[SLUICE_MESSAGE_MAX];
+    bool limit_is_quota;
     uint64_t next_warning_ns;
     bool (*may_wait)(void *user); /* see producer_wait_while_throttled(); may be NULL */
     uint64_t timeouts_from_ns;    /* older batches time out as if they were created then */

@@ -4,8 +4,8 @@
 
 #include "client/sluice.h"
 
-/* Returns the code of the last THROTTLED or NO_SPACE reply, or 0, and sets *message to its text. */
-int producer_get_last_limit(const struct sluice_producer *p, const char **message);
+/* Returns the message of the last limit if that was a quota or a full disk, or else NULL. */
+const char *producer_get_delay_reason(const struct sluice_producer *p);
 /* Makes each THROTTLED reply restart the delivery timeouts if `may_wait` returns true. It is called
  * with the producer's `user`. */
 void producer_wait_while_throttled(struct sluice_producer *p, bool (*may_wait)(void *user));

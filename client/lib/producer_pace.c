@@ -105,10 +105,9 @@ uint64_t queue_pace_ms(struct queue *q, struct out_batch *b)
     return 0;
 }
 
-int producer_get_last_limit(const struct sluice_producer *p, const char **message)
+const char *producer_get_delay_reason(const struct sluice_producer *p)
 {
-    *message = p->limit_text;
-    return p->limit_code;
+    return p->limit_code == SLUICE_E_NO_SPACE || p->limit_is_quota ? p->limit_text : NULL;
 }
 
 void producer_wait_while_throttled(struct sluice_producer *p, bool (*may_wait)(void *user))
@@ -128,6 +127,7 @@ void queue_note_limit(struct queue *q, const struct answer *a)
         return;
     }
     p->limit_code = a->code;
+    p->limit_is_quota = a->over_quota;
     snprintf(p->limit_text, sizeof p->limit_text, "%s", a->message);
     /* Without a timeout, no result would ever report the reason. */
     if (a->code == SLUICE_E_NO_SPACE && p->options.delivery_timeout_ms == UINT64_MAX &&

@@ -300,7 +300,8 @@ void request_drop(struct request *r)
     go_home(r);
 }
 
-void request_error(struct request *r, int code, const char *why, uint32_t leader_node, uint32_t retry_after_ms)
+static void send_error(struct request *r, int code, const char *why, uint32_t leader_node,
+                       uint32_t retry_after_ms, bool over_quota)
 {
     sluice_assert(code > 0);
     char address[96];
@@ -311,11 +312,22 @@ void request_error(struct request *r, int code, const char *why, uint32_t leader
     e.leader_node = leader_node;
     e.leader_address = address;
     e.retry_after_ms = retry_after_ms;
+    e.over_quota = over_quota;
     e.hint = (char *)(uintptr_t)sluice_error_advice(code);
     r->code = code;
     r->body_len = 0;
     r->again = NULL;
     answer(r, FRAME_ERROR, &e);
+}
+
+void request_error(struct request *r, int code, const char *why, uint32_t leader_node, uint32_t retry_after_ms)
+{
+    send_error(r, code, why, leader_node, retry_after_ms, false);
+}
+
+void request_throttle_user(struct request *r, const char *reason, uint32_t delay_ms)
+{
+    send_error(r, SLUICE_E_THROTTLED, reason, 0, delay_ms, true);
 }
 
 static void free_memory(struct request *r)

@@ -184,6 +184,8 @@ void request_answer_body(struct request *r, uint8_t kind, const void *protobuf_m
 void request_answer_frame(struct request *r, int code, void *frame, size_t len); /* an encoded frame, taken over */
 /* why: NULL for the code's own text. leader_node: 0 unknown. */
 void request_error(struct request *r, int code, const char *why, uint32_t leader_node, uint32_t retry_after_ms);
+/* Replies THROTTLED with Error.over_quota. */
+void request_throttle_user(struct request *r, const char *reason, uint32_t delay_ms);
 void request_drop(struct request *r); /* ends it without an answer: for those that nobody wants any more */
 /* On home: its answer was written. Frees it, or sends it back to `at` if more answers follow. */
 void request_answered(struct request *r);

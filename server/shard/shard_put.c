@@ -279,10 +279,11 @@ static bool refused_by_storage_quota(struct shard *s, struct request *r)
 {
     const struct map_stream *stream =
         cluster_map_stream_by_id(s->lane->map, s->state.identity.stream_id);
-    if (stream == NULL || stream->excess == EXCESS_NONE) {
+    if (stream == NULL || stream->excess == EXCESS_NONE ||
+        ((stream->excess & EXCESS_ADMITS_TOMBSTONES) != 0 && shard_quota_only_deletes(r))) {
         return false;
     }
-    bool of_user = stream->excess == EXCESS_OF_USER;
+    bool of_user = (stream->excess & EXCESS_OF_USER) != 0;
     char err[ERR_MAX];
     err_set(err,
             STORAGE_QUOTA_ERROR " of %s %s is reached: trim or delete streams, or have it raised",

@@ -1,6 +1,10 @@
 /* See shard_quota.h. */
 #include "server/shard/shard_quota.h"
 
+#include <stdlib.h>
+
+#include "server/codec/kafka_batch.h"
+
 static bool holds_log_events(const struct shard *s)
 {
     const struct cluster_map *map = s->lane->map;
@@ -37,6 +41,41 @@ bool shard_quota_refuses(struct traffic_user *user, struct request *r)
     if (!is_put) {
         shard_batches_end(&r->u.fetch.batches);
     }
-    request_error(r, SLUICE_E_THROTTLED, err, 0, delay_ms);
+    request_throttle_user(r, err, delay_ms);
     return true;
+}
+
+static uint32_t count_leading_kafka_tombstones(const struct batch_header *h, const void *batch)
+{
+    struct kafka_batch k;
+    struct kafka_record_reader reader = {0};
+    uint8_t *buffer = h->raw_len <= BATCH_RAW_MAX ? malloc(h->raw_len + 1) : NULL;
+    uint32_t n = 0;
+    if (buffer != NULL && kafka_batch_open(&k, h, batch) &&
+        kafka_batch_records(&k, h, buffer, &reader.in) == 0) {
+        for (; n < h->record_count; n++) {
+            struct batch_extras x = {0};
+            if (!kafka_record_read(&reader, &(struct batch_record){0}, &x) || !x.null_value) {
+                break;
+            }
+        }
+    }
+    free(buffer);
+    return n;
+}
+
+bool shard_quota_only_deletes(const struct request *r)
+{
+    const struct batch_header *h = &r->u.put.header;
+    if (batch_is_kafka(h)) {
+        return count_leading_kafka_tombstones(h, r->payload) == h->record_count;
+    }
+    struct batch_extras_reader reader;
+    struct batch_extras x;
+    uint32_t n = 0;
+    batch_extras_open(&reader, h, r->payload);
+    while (n < h->record_count && batch_extras_next(&reader, &x) && x.null_value) {
+        n++;
+    }
+    return n == h->record_count;
 }

@@ -15,5 +15,7 @@ static inline struct traffic_user *shard_quota_user(struct shard *s, const struc
 
 /* Replies THROTTLED and returns true if a put or a fetch has to wait for its user's quota. */
 bool shard_quota_refuses(struct traffic_user *user, struct request *r);
+/* Returns true if every record of a checked put is a tombstone. */
+bool shard_quota_only_deletes(const struct request *r);
 
 #endif

@@ -153,8 +153,10 @@ struct map_consumer {
 };
 
 enum { CREATOR_SIZE = 72 };
-/* Whose storage quota makes a stream refuse puts. */
-enum storage_excess { EXCESS_NONE, EXCESS_OF_USER, EXCESS_OF_ACCOUNT };
+/* Whose storage quota makes a stream refuse puts. EXCESS_ADMITS_TOMBSTONES is a flag. */
+enum storage_excess {
+    EXCESS_NONE, EXCESS_OF_USER, EXCESS_OF_ACCOUNT, EXCESS_ADMITS_TOMBSTONES = 4
+};
 
 struct map_stream {
     uint8_t id[16];          /* incarnation */

@@ -394,7 +394,7 @@ void controller_entry_meta_decode(struct controller_entry *e, struct cursor *c)
     case CONTROLLER_STREAM_EXCESS:
         cursor_bytes(c, e->stream_id, 16);
         e->excess = cursor_u8(c);
-        c->bad |= e->excess > EXCESS_OF_ACCOUNT;
+        c->bad |= (e->excess & ~EXCESS_ADMITS_TOMBSTONES) > EXCESS_OF_ACCOUNT;
         break;
     case CONTROLLER_STREAM_REPLICAS:
         cursor_bytes(c, e->stream_id, 16);

@@ -10,7 +10,8 @@
 #include "server/state/controller_machine_impl.h"
 #include "server/state/reshard_plan.h"
 
-enum { FLAG_ON_DEMAND = 1, EXCESS_SHIFT = 5, FLAGS_UNUSED = 30, FLAG_CREATOR = 128 };
+enum { FLAG_ON_DEMAND = 1, FLAGS_UNUSED = 14, FLAG_TOMBSTONES = 16, FLAG_CREATOR = 128 };
+enum { EXCESS_SHIFT = 5 };
 
 bool stream_creator_is_valid(const char *name)
 {
@@ -23,7 +24,9 @@ void stream_flags_encode(bool on_demand, enum storage_excess excess, const char 
                          struct out_buffer *out)
 {
     bool named = creator[0] != '\0';
-    out_u8(out, (uint8_t)(on_demand | excess << EXCESS_SHIFT | (named ? FLAG_CREATOR : 0)));
+    out_u8(out, (uint8_t)(on_demand | (excess & 3) << EXCESS_SHIFT |
+                          ((excess & EXCESS_ADMITS_TOMBSTONES) != 0 ? FLAG_TOMBSTONES : 0) |
+                          (named ? FLAG_CREATOR : 0)));
     if (named) {
         out_text(out, creator);
     }
@@ -40,7 +43,7 @@ enum storage_excess stream_flags_decode(bool *on_demand, char creator[CREATOR_SI
         cursor_text(c, creator, CREATOR_SIZE);
         c->bad = c->bad || !stream_creator_is_valid(creator);
     }
-    return excess;
+    return (flags & FLAG_TOMBSTONES) != 0 ? excess | EXCESS_ADMITS_TOMBSTONES : excess;
 }
 
 /* ---- shards ---- */
@@ -81,6 +84,7 @@ struct quota_view {
     unsigned n_streams;
     struct map_stream *const *of_machine;
     const struct map_stream *of_map;
+    const char *replaced; /* the name of a stream that does not count, or NULL */
 };
 
 static const struct map_stream *get_stream(const struct quota_view *v, unsigned i)
@@ -99,8 +103,10 @@ static uint64_t count_available(const struct quota_view *v, struct quota_subject
     unsigned i =
         LOWER_BOUND(k, v->n_streams, map_stream_compare(get_stream(v, k), who.account, "") < 0);
     for (; i < v->n_streams && strcmp(get_stream(v, i)->account, who.account) == 0; i++) {
-        if (!of_user || strcmp(get_stream(v, i)->creator, who.user) == 0) {
-            used += stream_quota_shards(get_stream(v, i));
+        const struct map_stream *s = get_stream(v, i);
+        if ((!of_user || strcmp(s->creator, who.user) == 0) &&
+            (v->replaced == NULL || strcmp(s->name, v->replaced) != 0)) {
+            used += stream_quota_shards(s);
         }
     }
     uint64_t available = limit - min_u64(used, limit);
@@ -151,7 +157,10 @@ static bool admits_image(const struct controller_machine *m, const struct contro
     if (controller_machine_restore(&image, e->image, e->image_len) == SLUICE_E_OK) {
         for (unsigned i = 0; i < image->n_streams && admitted; i++) { /* only one of them counts */
             const struct map_stream *s = image->streams[i];
-            admitted = admits(m, s->account, s->creator, stream_quota_shards(s), err);
+            /* A dry run precedes the deletion of the stream that it replaces. */
+            const struct quota_view v = {m->access, m->n_streams, m->streams, .replaced = s->name};
+            const uint64_t n = stream_quota_shards(s);
+            admitted = count_available_to_both(&v, s->account, s->creator, n, err) >= n;
         }
         controller_machine_free(image);
     }

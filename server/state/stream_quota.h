@@ -1,7 +1,8 @@
 /* stream_quota.h: how a stream counts toward the quotas of its account and its creator. Pure.
  *
  * From feature level 15, the `u8 on_demand` of STREAM_CREATE and of snapshots is
- *   u8 flags (1 on demand, 32 and 64 enum storage_excess, 128 has a creator) | [text creator] */
+ *   u8 flags (1 on demand, 16 admits tombstones, 32 and 64 whose excess, 128 has a creator)
+ *   | [text creator] */
 #ifndef SLUICE_STATE_STREAM_QUOTA_H
 #define SLUICE_STATE_STREAM_QUOTA_H
 

@@ -47,8 +47,13 @@ check "with the range" says "too early: the restore points range from 20.* to 20
 check "a future time is refused" exits 1 restore --stream orders --at "2999-01-01 10:15" --replace
 check "a live stream is refused" exits 1 restore --stream orders --at "$early"
 check "with both ways" says "--as NAME.*--replace"
+must "a full quota" exits 0 "$sluice" quota set --default accounts \
+    --shards "$("$sluice" -o json quota usage | jq '[.users[].used.shards] | max')"
+check "fails a copy's dry run" exits 1 restore --stream orders --at "$early" --as more --dry-run
+check "by name" says "shard quota of account"
 check "a dry run succeeds" exits 0 restore --stream orders --at "$early" --replace --dry-run
 check "and names the point" says "^restore point: $early"
+must "the quota is lifted" exits 0 "$sluice" quota delete --default accounts
 must "the store is paused" exits 0 "$sluice" store pause
 check "later records would be lost" exits 1 restore --stream orders --at "$early" --replace
 check "which it says" says "nothing was changed.*delete the stream first"

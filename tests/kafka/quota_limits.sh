@@ -20,6 +20,8 @@ check "a subject is required" exits 2 "$sluice" quota set --shards 1
 check "0 is refused" exits 2 "$sluice" quota set --default users --shards 0
 check "and an unknown role" exits 1 "$sluice" quota set --role nobody --shards 1
 check "by name" says 'role/nobody'
+check "and a mistyped account" exits 1 "$sluice" quota set --account 111111111112 --shards 1
+check "by its id" says 'account 111111111112 has no'
 must "an account's quota" exits 0 "$sluice" quota set --account $team --shards 7
 check "is audited" grep -rq "ChangeQuotas.*account $team: shards=7" "$dir"/node-*/data/audit
 must "a stream" until_ok 10 exits 0 "${ann[@]}" stream create orders --shards 2
@@ -34,6 +36,11 @@ must "direct puts take 4 shards" exits 0 "${ann[@]}" delivery create d --to http
 must "of their creator" until_prints 10 6 usage_of ann .used.shards
 check "a second delivery fails" exits 1 "${ann[@]}" delivery create e --to http --connection c
 check "with the reason" says "shard quota of account $team is 7, with 6 in use"
+
+must "a rate" exits 0 "$sluice" quota set --user ann --account $team --bytes-in 1KiB
+exits 1 "${ann[@]}" put orders <(head -c 3M /dev/urandom | base64 -w 50000) --timeout 4s
+check "is named by a slow put" says 'delayed: user ann has reached the quota'
+must "and is lifted" exits 0 "$sluice" quota delete --user ann --account $team
 
 must "a record" "${ann[@]}" put orders --key k <<<data
 must "a storage quota" exits 0 "$sluice" quota set --user ann --account $team --stored-bytes 1

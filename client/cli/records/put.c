@@ -99,9 +99,8 @@ static void tell_limits(struct putting *p, uint64_t now)
     if (p->told_limits || now - p->start_ns < LIMITS_TOLD_S * 1000000000ull) {
         return;
     }
-    const char *name = p->cli->words[0], *reason;
-    if (producer_get_last_limit(p->producer, &reason) == SLUICE_E_NO_SPACE ||
-        strstr(reason, "reached the quota") != NULL) {
+    const char *name = p->cli->words[0], *reason = producer_get_delay_reason(p->producer);
+    if (reason != NULL) {
         p->told_limits = true;
         note(p, "writes to stream '%s' are delayed: %s", name, reason);
     } else if (throttled(p) > 0) {

@@ -79,6 +79,20 @@ static bool subject_exists(const struct access_state *s, struct quota_subject wh
                               who.user + (role ? n : 0)) != NULL);
 }
 
+/* An account is not created: it exists while it owns something. */
+static bool account_exists(const struct controller *c, const char *account)
+{
+    const struct cluster_map *map = c->map;
+    bool found = strcmp(account, c->settings->account) == 0;
+    for (unsigned i = 0; !found && map->access != NULL && i < map->access->n; i++) {
+        found = strcmp(map->access->objects[i].account, account) == 0;
+    }
+    for (unsigned i = 0; !found && i < map->n_streams; i++) {
+        found = strcmp(map->streams[i].account, account) == 0;
+    }
+    return found;
+}
+
 static void finish_change(struct call *call, const struct controller_result *r)
 {
     if (r->code != SLUICE_E_OK) {
@@ -108,6 +122,11 @@ static void change_quota(struct call *call, const Sluice__QuotaChange *m)
     memcpy(e.request_id, m->request_id.data, sizeof e.request_id);
     if (!subject_exists(s, who)) {
         err_set(call->reason, "account %s has no user or role %s", m->account, m->user);
+        call_error(call, SLUICE_E_NOT_FOUND, call->reason);
+    } else if (who.scope == QUOTA_OF_ACCOUNT && !account_exists(call->c, who.account)) {
+        err_set(call->reason,
+                "account %s has no users, roles or streams: check the id, or create a user first",
+                m->account);
         call_error(call, SLUICE_E_NOT_FOUND, call->reason);
     } else if (m->validate_only || (e.access.n == 0 && e.access.known == 0)) {
         finish_change(call, &(struct controller_result){0});

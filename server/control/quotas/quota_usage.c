@@ -5,6 +5,7 @@
 #include "proto/quota_message.h"
 #include "server/control/controller_impl.h"
 #include "server/control/quotas/quotas.h"
+#include "server/state/map_compaction.h"
 
 enum {
     SIZES_WAIT_MS = 10000, /* for which a new leader waits for the shards' reports */
@@ -49,7 +50,8 @@ static void add_stream(struct quota_table *t, const struct controller *c,
         *row = make_stream_row(s, scope);
         row->shards = stream_quota_shards(s);
         row->stored_bytes = bytes;
-        row->refusing = s->excess == (scope == QUOTA_OF_USER ? EXCESS_OF_USER : EXCESS_OF_ACCOUNT);
+        row->refusing =
+            (s->excess & (scope == QUOTA_OF_USER ? EXCESS_OF_USER : EXCESS_OF_ACCOUNT)) != 0;
     }
 }
 
@@ -98,14 +100,29 @@ struct quota_table quotas_measure(const struct controller *c, const struct clust
 
 /* ---- storage quotas ---- */
 
-/* While `provisional`, the sums may be too low, and end no refusal. */
-static bool is_full(const struct quota_table *t, const struct map_stream *s, enum quota_scope scope,
-                    bool provisional)
+/* Returns how many times the quota is used up. While `provisional`, the sums may be too low, and
+ * end no refusal. */
+static uint64_t count_fills(const struct quota_table *t, const struct map_stream *s,
+                            enum quota_scope scope, bool provisional)
 {
     const struct quota_usage key = make_stream_row(s, scope);
     const struct quota_usage *row = bsearch(&key, t->rows, t->n, sizeof key, compare_subjects);
     uint64_t limit = row != NULL ? row->limits.of[QUOTA_STORED_BYTES] : 0;
-    return limit != 0 && (row->stored_bytes >= limit || (provisional && row->refusing));
+    return limit != 0 ? max_u64(row->stored_bytes / limit, provisional && row->refusing) : 0;
+}
+
+/* Tombstones take space before they free any, so they are admitted only up to twice a quota. */
+static enum storage_excess find_excess(const struct quota_table *t, const struct cluster_map *map,
+                                       const struct map_stream *s, bool provisional)
+{
+    uint64_t of_account = count_fills(t, s, QUOTA_OF_ACCOUNT, provisional);
+    uint64_t fills = max_u64(of_account, count_fills(t, s, QUOTA_OF_USER, provisional));
+    if (fills == 0 || !stream_quota_guards_puts(s)) {
+        return EXCESS_NONE;
+    }
+    enum storage_excess whose = of_account > 0 ? EXCESS_OF_ACCOUNT : EXCESS_OF_USER;
+    bool admits = fills == 1 && map_stream_compacts(map, s) && !(provisional && s->excess == whose);
+    return admits ? whose | EXCESS_ADMITS_TOMBSTONES : whose;
 }
 
 void reconcile_storage_quotas(struct controller *c, const struct cluster_map *map)
@@ -116,11 +133,7 @@ void reconcile_storage_quotas(struct controller *c, const struct cluster_map *ma
     struct quota_table t = quotas_measure(c, map, NULL);
     bool provisional = !t.complete && controller_now(c) - c->leading_since_ms < SIZES_WAIT_MS;
     for (const struct map_stream *s = map->streams; s < map->streams + map->n_streams; s++) {
-        enum storage_excess excess = !stream_quota_guards_puts(s) ? EXCESS_NONE
-                                     : is_full(&t, s, QUOTA_OF_ACCOUNT, provisional)
-                                         ? EXCESS_OF_ACCOUNT
-                                     : is_full(&t, s, QUOTA_OF_USER, provisional) ? EXCESS_OF_USER
-                                                                                  : EXCESS_NONE;
+        enum storage_excess excess = find_excess(&t, map, s, provisional);
         if (excess != s->excess) {
             struct controller_entry e = {.kind = CONTROLLER_STREAM_EXCESS, .excess = excess};
             memcpy(e.stream_id, s->id, sizeof e.stream_id);

@@ -3,6 +3,7 @@
 #include "server/control/config/config.h"
 #include "server/control/placement/placement_view.h"
 #include "server/state/replica_count.h"
+#include "server/state/stream_quota.h"
 #include "server/tiering/control/store_control_impl.h"
 #include "server/tiering/control/store_copy.h"
 #include "server/tiering/control/store_restore.h"
@@ -402,6 +403,8 @@ static void propose_image(struct call *call, const struct controller_machine *im
                call->c->map->level < FEATURE_LEVEL_LARGE_IMAGES) {
         call_error(call, SLUICE_E_TOO_LARGE,
                    "the backup's metadata exceeds 15 MiB, which needs feature level 15");
+    } else if (!shard_quota_admits(call->c->machine, &e, call->reason)) {
+        call_error(call, SLUICE_E_LIMIT, call->reason);
     } else if (m->dry_run) {
         struct cluster_map *map = controller_machine_map(image);
         send_description(call, map, recovery_ms, omitted, details);

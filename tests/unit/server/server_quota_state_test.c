@@ -12,7 +12,7 @@
 #include "tests/unit/golden.h"
 #include "tests/unit/server/server_machine_fixture.h"
 
-enum quota_golden_entry { INIT, LEVEL, QUOTA, CREATE, CREATE_SECOND, EXCESS };
+enum quota_golden_entry { INIT, LEVEL, QUOTA, CREATE, CREATE_SECOND, EXCESS, TOMBSTONES };
 
 static int apply_golden(struct controller_machine **m, enum quota_golden_entry entry)
 {
@@ -51,6 +51,10 @@ static void entries_need_their_level_and_survive_snapshots(void **state)
     for (size_t n = 0; n < QUOTA_BODY_BYTES; n++) {
         assert_false(quota_body_decode(map->access->objects->body, n, &v));
     }
+    cluster_map_unref(map);
+    assert_int_equal(apply_golden(&m, TOMBSTONES), 0);
+    map = controller_machine_map(m);
+    assert_int_equal(map->streams->excess, EXCESS_OF_ACCOUNT | EXCESS_ADMITS_TOMBSTONES);
     cluster_map_unref(map);
     controller_machine_free(m);
 }

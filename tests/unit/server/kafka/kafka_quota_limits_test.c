@@ -1,5 +1,6 @@
 /* Quotas on shards and stored bytes, and Kafka's quota requests, on simulated clusters. */
 #include "tests/unit/server/kafka/kafka_admin_fixture.h"
+#include "tests/unit/server/kafka/kafka_compaction_fixture.h"
 
 #include <math.h>
 
@@ -167,6 +168,51 @@ STORY(a_full_account_keeps_its_records_through_failovers)
     CHECK(produce(c, next)->base_offset == 200);
 }
 
+/* Writes a tombstone, and then a record with `value`. Returns the error code. */
+static int try_deletion(struct kafka_client *c, const char *value, bool zstd)
+{
+    struct test_batch b = {.zstd = zstd};
+    add_record(&b, TIME_BASE, fields_of("a", NULL, 0));
+    add_record(&b, TIME_BASE, fields_of("b", value, 0));
+    return produce(c, b)->error_code;
+}
+
+static uint64_t get_stored_bytes(struct world *w)
+{
+    Sluice__QuotaList m = SLUICE__QUOTA_LIST__INIT;
+    run_ms(w, 15000);
+    const struct got *g = ask(w, 0, FRAME_QUOTA_LIST, &m);
+    return sluice__quota_list_reply__unpack(NULL, g->len, g->message)->quotas[0]->stored_bytes;
+}
+
+STORY(tombstones_free_a_full_compacted_topic)
+{
+    struct kafka_client *c = open_compacted(w, EAGER " delete.retention.ms=1000");
+    write_keys(c, 0, 0, KEYS, 5000);
+    limit_account(w, QUOTA_STORED_BYTES, get_stored_bytes(w) * 9 / 10);
+    CHECK(try_deletion(c, "", false) == FULL && try_deletion(c, "", true) == FULL);
+    write_keys(c, 0, 0, KEYS, TOMBSTONE);
+    run_ms(w, 60000);
+    CHECK(try_deletion(c, "", false) == 0);
+}
+
+STORY(tombstones_need_compaction_and_stop_at_twice_the_quota)
+{
+    struct kafka_client *c = open_topic(w, 3);
+    write_keys(c, 0, 0, KEYS, 50);
+    const uint64_t quota = get_stored_bytes(w);
+    limit_account(w, QUOTA_STORED_BYTES, quota);
+    CHECK(try_deletion(c, NULL, false) == FULL);
+    configure(dial(w, 0), CLEANUP(COMPACT), "min.compaction.lag.ms=3600000");
+    run_ms(w, 4000);
+    unsigned accepted = 0;
+    while (try_deletion(c, NULL, accepted % 2) == 0) {
+        CHECK(++accepted < 100);
+        run_ms(w, 3000);
+    }
+    CHECK(accepted >= 2 && get_stored_bytes(w) / quota == 2);
+}
+
 STORY(a_quota_belongs_to_its_user)
 {
     w->tune = auth_on;
@@ -264,6 +310,8 @@ int main(void)
         cmocka_unit_test(validation_checks_the_quota),
         cmocka_unit_test(scaling_stops_at_the_quota),
         cmocka_unit_test(a_full_account_keeps_its_records_through_failovers),
+        cmocka_unit_test(tombstones_free_a_full_compacted_topic),
+        cmocka_unit_test(tombstones_need_compaction_and_stop_at_twice_the_quota),
         cmocka_unit_test(a_quota_belongs_to_its_user),
         cmocka_unit_test(kafka_sets_only_valid_rates),
         cmocka_unit_test(kafka_can_remove_unsupported_quotas),
