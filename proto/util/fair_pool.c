@@ -24,6 +24,16 @@ uint64_t fair_reserve(uint64_t limit)
     return limit / 16 + 1;
 }
 
+uint64_t fair_add_seventh(uint64_t n)
+{
+    return n + n / 7 + (n % 7 != 0);
+}
+
+uint64_t fair_add_headroom(uint64_t n)
+{
+    return fair_add_seventh(fair_add_seventh(n));
+}
+
 bool fair_usage_admits(const struct fair_usage *usage, const struct tenant *tenant, uint64_t n)
 {
     const uint64_t limit = usage->limit;
@@ -132,8 +142,8 @@ struct fair_usage fair_pool_usage(const struct fair_pool *pool, const struct ten
 
 bool fair_pool_admits(const struct fair_pool *pool, const struct tenant *tenant, uint64_t n)
 {
-    if (n < subtract_or_zero(pool->limit / 2, pool->used)) {
-        return true; /* the rule admits this whoever holds the rest */
+    if (fair_admits_anyone(pool->limit, pool->used, n)) {
+        return true;
     }
     const struct fair_usage usage = fair_pool_usage(pool, tenant);
     return fair_usage_admits(&usage, tenant, n);

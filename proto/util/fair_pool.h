@@ -35,6 +35,15 @@ struct fair_usage {
 
 /* Returns the capacity above the limit that only administrators can use. */
 uint64_t fair_reserve(uint64_t limit);
+/* Returns the smallest amount of which seven eighths are `n`. */
+uint64_t fair_add_seventh(uint64_t n);
+/* Returns the limit of a pool that refuses nobody until it holds `n`. */
+uint64_t fair_add_headroom(uint64_t n);
+/* Returns true if the rule admits `n` more whoever holds the rest, so no share has to be found. */
+static inline bool fair_admits_anyone(uint64_t limit, uint64_t used, uint64_t n)
+{
+    return used < limit / 2 && n < limit / 2 - used;
+}
 /* Applies the rule to a pool whose use is counted elsewhere. Returns true if it admits `n` more. */
 bool fair_usage_admits(const struct fair_usage *usage, const struct tenant *tenant, uint64_t n);
 

@@ -31,6 +31,34 @@ static struct fair_usage get_usage(const struct controller *c, enum state_pool p
     return usage;
 }
 
+/* A stream without a creator may be older than the shares, or an administrator's. */
+static bool is_exempt(const struct controller *c, const char *account, const char *user)
+{
+    const struct rights rights = lane_rights(c->o.node->lanes[0]);
+    struct caller holder = {.secure = true};
+    return strcmp(user, TENANT_OF_ACCOUNT) == 0 ||
+           (access_by_name(rights.access, account, user, &holder) == 0 &&
+            caller_is_administrator(&rights, &holder));
+}
+
+/* The state's formats fix its limits, so the others' shares cannot be above them. A pool is instead
+ * divided only if there are several accounts, or several users who would hold a part of it. */
+static bool is_divided(const struct controller *c, enum state_pool pool,
+                       const struct tenant *holder)
+{
+    if (c->pools->state.has_several_accounts) {
+        return true;
+    }
+    const struct id_table *shares = &c->pools->state.pools[pool].shares;
+    unsigned users = !is_exempt(c, holder->account, holder->user);
+    for (size_t i = 0; i < shares->cap && users < 2; i++) {
+        const struct fair_share *s = shares->slots[i].value;
+        users += s != NULL && s->of_account != NULL && s->held > 0 &&
+                 strcmp(s->user, holder->user) != 0 && !is_exempt(c, s->account, s->user);
+    }
+    return users == 2;
+}
+
 /* Returns a pool in which the demand exceeds its holder's share, or NULL. */
 static struct fair_pool *find_exhausted_pool(struct controller *c, const struct state_demand *d,
                                              enum reserve_tier tier)
@@ -46,9 +74,14 @@ static struct fair_pool *find_exhausted_pool(struct controller *c, const struct 
         bool admitted = tier != RESERVE_NONE;
         if (usage.total + d->of[i] <= usage.limit) {
             usage.limit = reserve_limit(usage.limit, d->is_upkeep ? RESERVE_POLICY : tier);
+            if (state_pool_is_by_account(i) || !c->pools->state.has_several_accounts) {
+                /* Either accounts or users compete, so only one eighth stays free. */
+                const uint64_t others = usage.total - usage.account;
+                usage.limit = others + fair_add_seventh(usage.limit - others);
+            }
             admitted = fair_usage_admits(&usage, &holder, d->of[i]);
         }
-        if (!admitted) {
+        if (!admitted && is_divided(c, i, &holder)) {
             return &c->pools->state.pools[i];
         }
     }
@@ -87,16 +120,6 @@ bool state_shares_admit_call(struct call *call, const struct controller_entry *e
     return false;
 }
 
-/* A stream without a creator may be older than the shares, or an administrator's. */
-static bool is_exempt(const struct controller *c, const struct state_demand *d)
-{
-    const struct rights rights = lane_rights(c->o.node->lanes[0]);
-    struct caller holder = {.secure = true};
-    return strcmp(d->user, TENANT_OF_ACCOUNT) == 0 ||
-           (access_by_name(rights.access, d->account, d->user, &holder) == 0 &&
-            caller_is_administrator(&rights, &holder));
-}
-
 bool state_shares_admit_step(struct controller *c, const struct controller_entry *e, uint64_t limit)
 {
     struct fair_pool *steps = &c->pools->steps;
@@ -112,7 +135,7 @@ bool state_shares_admit_step(struct controller *c, const struct controller_entry
     d.is_upkeep = true;
     struct fair_pool *pool =
         d.of[STATE_SHARDS] > 0 ? find_exhausted_pool(c, &d, RESERVE_NONE) : NULL;
-    if (pool != NULL && !is_exempt(c, &d)) {
+    if (pool != NULL && !is_exempt(c, d.account, d.user)) {
         char err[ERR_MAX];
         reconciler_note(c, "new shards wait: %.250s", count_refusal(pool, &d, err));
         return false;

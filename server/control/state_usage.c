@@ -92,6 +92,20 @@ static void count_objects(struct state_usage *u, const struct access_state *s,
     }
 }
 
+static bool has_several_accounts(const struct access_state *s)
+{
+    const char *account = NULL;
+    for (const struct access_object *o = s->objects; o < s->objects + s->n; o++) {
+        if (o->type == ACCESS_USER || o->type == ACCESS_ROLE) {
+            if (account != NULL && strcmp(account, o->account) != 0) {
+                return true;
+            }
+            account = o->account;
+        }
+    }
+    return false;
+}
+
 static void count_keys(struct state_usage *u, const struct cluster_keys *keys)
 {
     clear_pools(u, STATE_KEYS, STATE_KEY_BYTES);
@@ -126,6 +140,7 @@ void state_usage_count(struct state_usage *u, const struct cluster_map *map)
     }
     if (map->access != NULL && advance_version(&u->access_version, map->access->version)) {
         count_objects(u, map->access, STATE_IAM_OBJECTS, STATE_IAM_BYTES);
+        u->has_several_accounts = has_several_accounts(map->access);
     }
     if (map->jobs != NULL && advance_version(&u->jobs_version, map->jobs->version)) {
         count_objects(u, map->jobs, STATE_JOBS, STATE_JOB_BYTES);

@@ -32,9 +32,15 @@ enum state_pool {
         STATE_POOL_COUNT
 };
 
+static inline bool state_pool_is_by_account(enum state_pool pool)
+{
+    return pool > STATE_STREAM_BYTES && pool != STATE_JOBS && pool != STATE_JOB_BYTES;
+}
+
 struct state_usage {
     struct fair_pool pools[STATE_POOL_COUNT]; /* their limits exclude the administrators' part */
     uint64_t map_version, access_version, jobs_version, keys_version; /* that were counted */
+    bool has_several_accounts;                                        /* with a user or role */
 };
 
 void state_usage_init(struct state_usage *u, struct fair_pools *list);

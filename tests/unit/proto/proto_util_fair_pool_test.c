@@ -179,6 +179,24 @@ static void totals_sum_pools_and_users_by_name(void **state)
     pool_totals_free(&totals);
 }
 
+static void headroom_keeps_a_whole_limit_and_capacity_for_others(void **state)
+{
+    (void)state;
+    for (uint64_t n = 1; n < 70; n++) {
+        struct fair_pool pool;
+        fair_pool_init(&pool, NULL, "p", fair_add_headroom(n));
+        assert_int_equal(fill(&pool, &ann), n);
+        assert_true(fill(&pool, &bob) > 0 && fill(&pool, &eve) > 0 && fill(&pool, &root) > 0);
+        struct fair_usage u = {.limit = pool.limit, .total = n - 1};
+        for (u.account = 0; u.account <= u.total; u.account++) {
+            for (u.user = 0; u.user <= u.account; u.user++) {
+                assert_true(fair_usage_admits(&u, &ann, 1));
+            }
+        }
+        fair_pool_deinit(&pool);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -188,6 +206,7 @@ int main(void)
         cmocka_unit_test(a_heavy_colleague_and_another_account_exclude_nobody),
         cmocka_unit_test(competing_users_converge),
         cmocka_unit_test(random_use_agrees_with_a_list_of_items),
+        cmocka_unit_test(headroom_keeps_a_whole_limit_and_capacity_for_others),
         cmocka_unit_test(totals_sum_pools_and_users_by_name),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -23,6 +23,7 @@ static const struct caller root = {.kind = CALLER_USER, .account = OWN, .user = 
 static const struct caller setup = {.kind = CALLER_NODE, .node = 1};
 
 static struct world *world;
+static size_t n_users = 4;                 /* of root, Ann, Bob and Eve */
 static unsigned front, n_replies, n_names; /* front: the node that gets the requests */
 
 static struct node *front_node(void)
@@ -228,7 +229,7 @@ static void open_teams(struct world *w, unsigned nodes)
     world = w;
     world_open(w, nodes);
     run_ms(w, 3000);
-    for (size_t i = 0; i < ARRAY_LEN(users); i++) {
+    for (size_t i = 0; i < n_users; i++) {
         for (size_t k = 0; k < ARRAY_LEN(steps); k++) {
             Sluice__AccessChange m = SLUICE__ACCESS_CHANGE__INIT;
             m.kind = steps[k];
@@ -297,6 +298,30 @@ static void each_part_of_the_state_is_shared(void **state)
          state_case++) {
         assert_true(story_holds(run_state_case, 1));
     }
+}
+
+/* The lowered limits apply only to shares, so the state machine refuses nothing. */
+STORY(a_user_without_competitors_has_no_share)
+{
+    n_users = 2;
+    open_node(w);
+    for (size_t i = 0; i < ARRAY_LEN(state_cases); i++) {
+        pools()->state.pools[state_cases[i].pool].limit = 1;
+        CHECK(succeeds(state_cases[i].add(&ann)));
+    }
+    run_ms(w, 3000);
+    CHECK(pools()->state.pools[STATE_STREAMS].refusals == 0);
+}
+
+STORY(one_account_divides_only_the_pools_that_colleagues_use)
+{
+    n_users = 3;
+    open_node(w);
+    struct fair_pool *all = pools()->state.pools;
+    exhaust(&(struct state_pool_case){STATE_STREAMS, 34, add_stream, NULL});
+    CHECK(all[STATE_STREAMS].used == 2 + 28 && succeeds(add_stream(&bob)));
+    all[STATE_KEYS].limit = all[STATE_JOBS].limit = 1;
+    CHECK(succeeds(add_key(&ann)) && succeeds(add_job(&ann)) && succeeds(add_job(&ann)));
 }
 
 STORY(a_burst_gets_no_more_than_the_share_and_deleting_frees_it)
@@ -469,6 +494,8 @@ int main(void)
         cmocka_unit_test(the_reconciler_serves_every_user_in_each_pass),
         cmocka_unit_test(a_follower_forwards_the_calls_of_every_user),
         cmocka_unit_test(requests_for_the_status_of_jobs_are_shared),
+        cmocka_unit_test(a_user_without_competitors_has_no_share),
+        cmocka_unit_test(one_account_divides_only_the_pools_that_colleagues_use),
         cmocka_unit_test(a_filling_disk_refuses_its_heaviest_user_first),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
