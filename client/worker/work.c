@@ -264,6 +264,14 @@ static size_t list_saturated(const struct worker_work *w, Sluice__WorkTenant *li
     return n;
 }
 
+static bool has_capacity(const struct worker_work *w, bool with_reserve)
+{
+    const uint64_t tasks_max = w->worker->work_pools[POOL_TASKS].limit;
+    const struct atomic_pool *bytes = &w->worker->work_pools[POOL_PAYLOADS];
+    return w->tasks < tasks_max + (with_reserve ? fair_reserve(tasks_max) : 0) &&
+           bytes->used < bytes->limit + (with_reserve ? fair_reserve(bytes->limit) : 0);
+}
+
 static void refill_polls(struct work_link *l)
 {
     struct worker_work *w = l->work;
@@ -278,9 +286,14 @@ static void refill_polls(struct work_link *l)
     Sluice__WorkTenant *saturated[SATURATED_MAX];
     m.saturated = saturated;
     m.n_saturated = list_saturated(w, saturated);
-    while (w->stopping_ms == 0 && l->listed && l->polls < POLLS_PER_NODE &&
-           w->tasks < w->worker->work_pools[POOL_TASKS].limit &&
-           !work_pools_are_saturated(w->worker, (struct tenant_key){0}) &&
+    bool accepts = has_capacity(w, false);
+    Sluice__WorkTenant all_users = SLUICE__WORK_TENANT__INIT;
+    if (!accepts && m.n_saturated > 0) {
+        m.n_saturated = min_u64(m.n_saturated + 1, SATURATED_MAX);
+        saturated[m.n_saturated - 1] = &all_users;
+        accepts = has_capacity(w, true);
+    }
+    while (accepts && w->stopping_ms == 0 && l->listed && l->polls < POLLS_PER_NODE &&
            worker_now_ms() >= l->retry_at_ms &&
            sluice_call(l->client, FRAME_WORK_TAKE, &m.base, &o, on_poll_reply, l) == 0) {
         l->polls++;

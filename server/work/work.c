@@ -59,7 +59,8 @@ static struct work_queue *work_of(struct lane *zero)
         TAILQ_INIT(&w->waiting);
         TAILQ_INIT(&w->running);
         TAILQ_INIT(&w->takers);
-        fair_pool_init(&w->tasks, &zero->pools, "work_tasks", WORK_CALLS_MAX);
+        fair_pool_init(&w->tasks, &zero->pools, "work_tasks",
+                       lane_pool_limit(zero, WORK_CALLS_MAX));
         fair_pool_init(&w->bytes, &zero->pools, "work_memory", WORK_BYTES_MAX);
         zero->work = w;
         zero->presence = &w->presence;
@@ -193,10 +194,11 @@ static bool taker_accepts(const struct work_taker *t, enum work_group group)
     return group == CALLS ? t->calls : group == TESTS ? t->tests : t->statements;
 }
 
-static bool taker_skips(const struct work_taker *t, uint32_t user)
+static bool taker_skips(const struct work_taker *t, const struct work_call *k)
 {
-    for (size_t i = 0; i < t->n_saturated && user != 0; i++) {
-        if (t->skipped[i] == user) {
+    for (size_t i = 0; i < t->n_saturated && k->user != 0; i++) {
+        if (t->skipped[i] == 0 ? !k->m->tenant->administrator
+                               : t->skipped[i] == k->user && group_of(k) == CALLS) {
             return true;
         }
     }
@@ -204,13 +206,12 @@ static bool taker_skips(const struct work_taker *t, uint32_t user)
 }
 
 static struct work_taker *find_taker(struct work_queue *w, enum work_group group, uint32_t level,
-                                     uint32_t user)
+                                     const struct work_call *k)
 {
     struct work_taker *t;
     TAILQ_FOREACH(t, &w->takers, others)
     {
-        if (taker_accepts(t, group) && t->features >= level &&
-            (group != CALLS || !taker_skips(t, user))) {
+        if (taker_accepts(t, group) && t->features >= level && (k == NULL || !taker_skips(t, k))) {
             return t;
         }
     }
@@ -277,15 +278,15 @@ static void dispatch_waiting(struct lane *zero)
         if (stuck[group_of(k)]) {
             continue;
         }
-        if (k->m->deadline_ms != 0 && find_taker(w, group_of(k), 0, k->user) == NULL &&
-            find_taker(w, group_of(k), 0, 0) != NULL) {
+        if (k->m->deadline_ms != 0 && find_taker(w, group_of(k), 0, k) == NULL &&
+            find_taker(w, group_of(k), 0, NULL) != NULL) {
             continue; /* its user is saturated, and checking the task again is expensive */
         }
         int code = work_check_ready(zero, k, k->err);
         if (code == WORK_MAP_STALE && now - k->since_ms < MAP_WAIT_MS) {
             continue;
         }
-        struct work_taker *t = find_taker(w, group_of(k), k->worker_level, k->user);
+        struct work_taker *t = find_taker(w, group_of(k), k->worker_level, k);
         if (code != 0) {
             finish_call(w, k, code == WORK_MAP_STALE ? SLUICE_E_NOT_FOUND : code);
         } else if (k->kind == WORK_INVOKE && k->m->invoke->dry_run) {
@@ -299,7 +300,7 @@ static void dispatch_waiting(struct lane *zero)
         } else if (k->kind == WORK_TEST && k->m->test->no_wait && !has_worker(w, TESTS, now)) {
             finish_with_message(w, k, SLUICE_E_REFUSED, work_no_worker_message(k));
         } else {
-            stuck[group_of(k)] = find_taker(w, group_of(k), 0, 0) == NULL;
+            stuck[group_of(k)] = find_taker(w, group_of(k), 0, NULL) == NULL;
         }
         if (stuck[CALLS] && stuck[STATEMENTS] && stuck[TESTS]) {
             break;
@@ -439,7 +440,7 @@ void work_take(struct lane *zero, struct work_taker *t)
     t->n_saturated = min_u64(t->n_saturated, WORK_SATURATED_MAX);
     for (size_t i = 0; i < t->n_saturated; i++) {
         const struct tenant tenant = {t->saturated[i]->account, t->saturated[i]->user, false};
-        t->skipped[i] = tenant_key_make(&tenant).user;
+        t->skipped[i] = tenant.user[0] != '\0' ? tenant_key_make(&tenant).user : 0;
     }
     for (enum work_group group = 0; group < GROUPS; group++) {
         if (taker_accepts(t, group)) {

@@ -194,6 +194,18 @@ STORY(users_share_the_queue)
     }
     CHECK(tasks->used == 0 && bytes->used == 0);
 
+    /* A full worker has only its reserve. */
+    Sluice__WorkTake full = SLUICE__WORK_TAKE__INIT;
+    Sluice__WorkTenant all_users = SLUICE__WORK_TENANT__INIT, *saturated = &all_users;
+    full.saturated = &saturated;
+    full.n_saturated = 1;
+    invoke(ann, "f", "aa");
+    run_ms(w, 10);
+    invoke(admin, "f", "rrr");
+    run_ms(w, 10);
+    await_work(admin, client_send(admin, FRAME_WORK_TAKE, &full, NULL, 0), &event);
+    CHECK(event == 3 && await_work(admin, poll_work(admin), &event) != 0 && event == 2);
+
     /* A gather ends too soon to hold its slot, so Bob's are counted directly. */
     struct fair_pool *gathers = find_pool(w, "job_status_requests");
     fair_pool_take(gathers, &(struct tenant){"000000000000", "bob", false}, 49);
