@@ -169,7 +169,9 @@ static const char *find_timeout(struct kafka_connection *c, uint64_t now, bool c
     if (measure_stall(c, now) > (memory_low ? CONNECTION_STALL_MS : KAFKA_IDLE_MS)) {
         return "the client is not reading its responses";
     }
-    bool waits = c->n_running > 0 && !c->pipelined && now - c->active_ms > CONNECTION_STALL_MS;
+    /* A user's waiting requests hold only that user's share, so they may finish. */
+    bool waits = c->caller.kind != CALLER_USER && c->n_running > 0 && !c->pipelined &&
+                 now - c->active_ms > CONNECTION_STALL_MS;
     if (waits && crowded && c->front->receiving == 0 && c->held > CONNECTION_RECEIVE_SMALL) {
         return "a large request is waiting while memory is low";
     }
