@@ -216,7 +216,7 @@
       "Automatically move replicas to spread them over zones, and to even out the nodes' disk " \
       "usage and write load.") \
     X(NUMBER, connections_max, "connections-max", 10000, 1, 1000000, NODE, \
-      "Maximum number of client connections to the node.") \
+      "Maximum number of client connections to the node. Fair shares add headroom.") \
     X(NUMBER, requests_max, "requests-max", 1024, 1, 65536, NODE, \
       "Maximum number of in-flight requests per connection.") \
     X(SIZE, in_flight, "in-flight", 4194304, 65536, 67108864, NODE, \
@@ -243,7 +243,8 @@
     X(NUMBER, push_bytes_per_s, "push-bytes-per-s", 2097152, 0, 1099511627776, CLUSTER, \
       "Limit per shard on the bytes pushed to each registered consumer; 0 means unlimited.") \
     X(NUMBER, subscriptions_max, "subscriptions-max", 20000, 1, 1000000, NODE, \
-      "Maximum number of subscriptions to the shards that this node leads.") \
+      "Maximum number of subscriptions to the shards that this node leads. Fair shares add " \
+      "headroom.") \
     X(NUMBER, producers_per_shard, "producers-per-shard", 4096, 16, 1000000, STREAMS, \
       "Maximum number of idempotent producers that a shard tracks.") \
     X(NUMBER, producer_expiry_s, "producer-expiry-s", 604800, 60, 31536000, STREAMS, \

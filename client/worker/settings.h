@@ -43,7 +43,7 @@
       "PEM file with the CA certificates that verify the AWS endpoint. Empty: the same as ca.") \
     X(statements, "statements", "4", \
       "Maximum number of concurrent ad hoc SQL statements, each with up to 1 GiB of memory. 0: " \
-      "disabled.") \
+      "disabled. Fair shares add headroom.") \
     X(functions, "functions", "protected", \
       "How functions run. protected: each process is sandboxed with its own user, /tmp and " \
       "limits. unprotected: as the worker's user, for development. off: disabled on this " \

@@ -46,17 +46,12 @@ static enum work_pool get_pool(const Sluice__Work *m)
                                 : POOL_TASKS;
 }
 
-static struct tenant_key get_key(const struct atomic_pool *pool, struct tenant_key tenant)
-{
-    return pool->limit <= 2 ? tenant_key_flatten(tenant) : tenant;
-}
-
 bool work_pools_admit(struct worker *w, const Sluice__Work *m, char err[ERR_MAX])
 {
     enum work_pool kind = get_pool(m);
     struct atomic_pool *pool = &w->work_pools[kind];
-    const struct tenant_key tenant = get_key(pool, worker_read_tenant(m->tenant));
-    if (kind == POOL_TASKS || (pool->limit > 0 && atomic_pool_admits(pool, tenant, 1))) {
+    const struct tenant_key tenant = worker_read_tenant(m->tenant);
+    if (kind == POOL_TASKS || (pool->limit > 0 && atomic_pool_admits_with_headroom(pool, tenant))) {
         return true;
     }
     pool->refusals++;
@@ -73,7 +68,7 @@ void work_pools_count(const struct work_task *t, int sign)
     for (enum work_pool i = 0; i < WORK_POOLS; i++) {
         struct atomic_pool *pool = &t->worker->work_pools[i];
         uint64_t n = i == POOL_PAYLOADS ? t->len : i == POOL_TASKS || i == get_pool(t->m);
-        atomic_pool_take(pool, get_key(pool, t->tenant), sign > 0 ? n : 0 - n);
+        atomic_pool_take(pool, t->tenant, sign > 0 ? n : 0 - n);
         if (sign > 0 && i <= POOL_PAYLOADS && !atomic_pool_admits(pool, t->tenant, 1)) {
             pool->refusals++; /* the user's next call waits */
         }

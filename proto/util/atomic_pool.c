@@ -43,11 +43,18 @@ bool tenant_key_is_admitted(struct tenant_key key, const struct fair_usage *usag
 
 bool atomic_pool_admits(const struct atomic_pool *pool, struct tenant_key key, uint64_t n)
 {
-    if (pool->used + n < pool->limit / 2) {
-        return true; /* the rule admits this whoever holds the rest */
+    if (fair_admits_anyone(pool->limit, pool->used, n)) {
+        return true;
     }
     const struct fair_usage usage = atomic_pool_usage(pool, key);
     return tenant_key_is_admitted(key, &usage, n);
+}
+
+bool atomic_pool_admits_with_headroom(const struct atomic_pool *pool, struct tenant_key key)
+{
+    struct fair_usage usage = atomic_pool_usage(pool, key);
+    usage.limit = key.user != 0 ? fair_add_headroom(usage.limit) : usage.limit;
+    return tenant_key_is_admitted(key, &usage, 1);
 }
 
 static void add_to_shares(struct atomic_pool *pool, struct tenant_key key, uint64_t n)

@@ -40,6 +40,9 @@ struct fair_usage atomic_pool_usage(const struct atomic_pool *pool, struct tenan
 bool tenant_key_is_admitted(struct tenant_key key, const struct fair_usage *usage, uint64_t n);
 /* Returns true if the tenant may take `n` more. Changes nothing. */
 bool atomic_pool_admits(const struct atomic_pool *pool, struct tenant_key key, uint64_t n);
+/* Returns true if the tenant may take one more, where one user can hold the whole limit and the
+ * others' shares are above it. */
+bool atomic_pool_admits_with_headroom(const struct atomic_pool *pool, struct tenant_key key);
 /* Takes `n` if a pool of `limit` admits it. Returns false otherwise. */
 bool atomic_pool_try_take(struct atomic_pool *pool, struct tenant_key key, uint64_t n,
                           uint64_t limit);

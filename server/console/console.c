@@ -441,7 +441,8 @@ struct console *console_open(struct lane *zero, bool read_only, struct sign_in_l
     c->clients = front_scope_open(zero);
     c->sign_in_limit = limit;
     LIST_INIT(&c->sessions);
-    fair_pool_init(&c->session_pool, &zero->pools, "console_sessions", CONSOLE_SESSIONS_MAX);
+    fair_pool_init(&c->session_pool, &zero->pools, "console_sessions",
+                   lane_pool_limit(zero, CONSOLE_SESSIONS_MAX));
     fair_pool_init(&c->call_pool, &zero->pools, "console_calls", CONSOLE_CALLS_MAX);
     return c;
 }

@@ -9,7 +9,7 @@
 void admission_open(struct lane *l)
 {
     const struct settings *s = &l->node->settings;
-    uint64_t clients = s->connections_max / l->node->n_serving + 1;
+    uint64_t clients = lane_pool_limit(l, s->connections_max / l->node->n_serving + 1);
     uint64_t administrators = settings_auth(s) ? fair_reserve(clients) : 0;
     uint64_t reserve = CONNECTION_RESERVE;
     /* Clients must leave descriptors for the journal, because a failed open ends the node. */

@@ -2,6 +2,7 @@
 #include "server/lane/intake.h"
 
 #include "proto/batch.h"
+#include "server/lane/lane_pools.h"
 #include "server/lane/node_memory.h"
 
 void intake_open(struct lane *l)
@@ -18,7 +19,7 @@ void intake_open(struct lane *l)
     l->write_pacer.window_max = in->proposals.pool.limit;
     gate_init(&in->round, l, NULL, INTAKE_ROUND_WORK);
     fair_pool_init(&in->subscriptions, &l->pools, "subscriptions",
-                   lane_part(l, l->node->settings.subscriptions_max) + 1);
+                   lane_pool_limit(l, lane_part(l, l->node->settings.subscriptions_max) + 1));
     fair_pool_init(&in->kafka_fetch_sessions, &l->pools, "kafka_fetch_session_bytes", bytes / 8);
 }
 

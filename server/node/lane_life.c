@@ -18,6 +18,7 @@
 #include "server/kafka/front.h"
 #include "server/compaction/compactor.h"
 #include "server/kafka/groups/coordinator.h"
+#include "server/lane/lane_pools.h"
 #include "server/lane/node_memory.h"
 #include "server/lane/traffic.h"
 #include "server/native/activity.h"
@@ -45,7 +46,7 @@ struct lane *lane_make(struct node *n, unsigned number)
     admission_open(l);
     fair_pool_init(&l->disk_bytes, &l->pools, "disk_bytes", 0);
     intake_open(l);
-    fair_pool_init(&l->meters.points, &l->pools, "metric_points", METERS_MAX);
+    fair_pool_init(&l->meters.points, &l->pools, "metric_points", lane_pool_limit(l, METERS_MAX));
     if (number == 0) {
         fair_pool_init(&l->job_gathers, &l->pools, "job_status_requests", JOB_GATHERS_MAX);
     }

@@ -94,7 +94,7 @@ def others_work(what: str) -> None:
 def connections() -> None:
     request = signed(BOB, "ListStreams", {})
     responses = [receive(send(request)) for _ in range(140)]
-    equal("Bob's connections", sum(r.startswith("200") for r in responses), 98)
+    equal("Bob's connections", sum(r.startswith("200") for r in responses), 128)
     check("the refusal", re.search("LimitExceeded.*bob.*aws_connections", responses[-1]))
     for _ in range(200):
         send(b"")
@@ -151,6 +151,15 @@ def uploads() -> None:
         release("aws_uploads")
 
 
+def fill_worker() -> None:
+    """Each further user gets at least one task, until only the reserve is left."""
+    while (used := metric("worker_tasks", port=WORKER)) < 256:
+        user = sluice.add_user(f"user{used}", *RULES)
+        for i in range(12 if used else 196):
+            send(signed(user, "/2015-03-31/functions/bob/invocations", "hang"), PORTS[i % 3])
+        wait_for("the calls start", 20, lambda: metric("worker_tasks", port=WORKER) > used)
+
+
 def invocations() -> None:
     resume = threading.Event()
 
@@ -167,6 +176,13 @@ def invocations() -> None:
         wait_for("the function runs", 30, lambda n=name: not sluice.run("function", "invoke", n)[0])
     slow = signed(BOB, "/2015-03-31/functions/bob/invocations", "hang")
     quick = signed(ANN, "/2015-03-31/functions/ann/invocations", 1)
+    fill_worker()
+    reserved = signed(ADMIN, "/2015-03-31/functions/ann/invocations", 1)
+    equal("an administrator's call on a full worker", receive(send(reserved)), "200 1")
+    resume.set()
+    release("work_tasks")
+    wait_for("the worker is idle", 20, lambda: metric("worker_tasks", port=WORKER) == 0)
+    resume.clear()
     calls = [send(slow, PORTS[i % 3]) for i in range(270)]
     wait_for("Bob has his share", 20, lambda: metric("worker_tasks", port=WORKER) >= 196)
     equal("Ann's calls", [receive(send(quick, port)) for port in PORTS], ["200 1"] * 3)

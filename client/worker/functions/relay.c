@@ -367,7 +367,7 @@ static void on_tunnel_timer(struct env_timer *timer)
 static void on_function_connection(struct env_listener *l)
 {
     struct endpoint_relay *r = container_of(l, struct endpoint_relay, listener);
-    bool admitted = atomic_pool_admits(&worker_tunnels, job_get_tenant(r->job), 1);
+    bool admitted = atomic_pool_admits_with_headroom(&worker_tunnels, job_get_tenant(r->job));
     struct relay_tunnel *t = tunnel_new(r);
     t->function = (struct env_conn){.ops = &tunnel_ops, .user = t, .read_max = CHUNK_MAX};
     t->function_open = env_accept(l, &t->function) == 0;

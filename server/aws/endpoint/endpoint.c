@@ -9,6 +9,7 @@
 #include "server/aws/endpoint/call_pools.h"
 #include "server/aws/endpoint/large_request.h"
 #include "server/lane/admission.h"
+#include "server/lane/lane_pools.h"
 #include "server/lane/node_memory.h"
 
 enum {
@@ -155,7 +156,8 @@ static int port_open(struct kinesis *k, const char *name, const char *host, uint
         .callbacks = {.request = on_request, .gone = on_gone, .large = on_large,
                       .large_end = kinesis_large_end, .writable = on_writable},
     };
-    http.limits.connections_max = min_u64(http.limits.connections_max, descriptors);
+    http.limits.connections_max =
+        min_u64(lane_pool_limit(k->lane, http.limits.connections_max), descriptors);
     p->k = k;
     p->origins = (struct origin_guard){.enabled = !settings_auth(s),
                                        .policy = {.allowed = s->allowed_origins},

@@ -8,6 +8,8 @@
 #include <cmocka.h>
 
 #include "client/worker/functions/pool.h"
+#include "client/worker/job_events.h"
+#include "client/worker/log_writer.h"
 #include "client/worker/queries/budget.h"
 #include "client/worker/turnstile.h"
 #include "client/worker/work_impl.h"
@@ -164,9 +166,9 @@ static void test_tasks_from_nodes(void **state)
         Sluice__Work m;
         size_t len;
         unsigned first;
-    } cases[] = {{{.statement = &(Sluice__Statement)SLUICE__STATEMENT__INIT}, 0, 1},
-                 {{.check = true}, 0, 2},
-                 {{.task = &(Sluice__JobTaskReply)SLUICE__JOB_TASK_REPLY__INIT}, 0, 24},
+    } cases[] = {{{.statement = &(Sluice__Statement)SLUICE__STATEMENT__INIT}, 0, 2},
+                 {{.check = true}, 0, 4},
+                 {{.task = &(Sluice__JobTaskReply)SLUICE__JOB_TASK_REPLY__INIT}, 0, 32},
                  {{.invoke = &(Sluice__Invoke)SLUICE__INVOKE__INIT}, 0, 196},
                  {{.invoke = &(Sluice__Invoke)SLUICE__INVOKE__INIT}, 4 << 20, 49}};
     for (size_t i = 0; i < ARRAY_LEN(cases); i++) {
@@ -206,6 +208,28 @@ static void test_slots_in_turn(void **state)
     assert_string_equal(order, "bcabcb");
 }
 
+/* The jobs have not started, so their events stay in memory. */
+static void test_log_memory(void **state)
+{
+    (void)state;
+    static const char line[10000];
+    static struct job bob, ann;
+    struct atomic_pool *pool = (struct atomic_pool *)(uintptr_t)job_events_get_totals().buffered;
+    pool->limit = 64 * sizeof line;
+    bob.memory.tenant = key_of("bob");
+    ann.memory.tenant = key_of("ann");
+    bob.feature_level = ann.feature_level = LOG_GROUP_FEATURE_LEVEL;
+    job_events_open(&bob);
+    job_events_open(&ann);
+    for (unsigned i = 0; i < 100 + 5; i++) {
+        struct log_queue *q = job_events_get_queue(i < 100 ? &bob : &ann, "group", false);
+        log_queue_add(q, "stream", line, sizeof line);
+    }
+    assert_int_equal(atomic_pool_usage(pool, key_of("bob")).user / sizeof line, 48);
+    assert_int_equal(atomic_pool_usage(pool, key_of("ann")).user / sizeof line, 5);
+    assert_true(job_events_get_totals().lost == 52 && pool->refusals == 52);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -215,6 +239,7 @@ int main(void)
         cmocka_unit_test(test_only_user_grows_to_the_whole_query_memory),
         cmocka_unit_test(test_function_processes),
         cmocka_unit_test(test_tasks_from_nodes),
+        cmocka_unit_test(test_log_memory),
         cmocka_unit_test(test_slots_in_turn)};
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -166,6 +166,7 @@ TEAMS_STORY(leaked_connections_keep_out_only_their_user)
 {
     struct kafka_client *established = connect_as(home, &bob);
     leak_connections(&bob);
+    CHECK(lane->admission->clients.used > lane->node->settings.connections_max);
     check_exhausted(&lane->admission->clients);
 
     struct kafka_client *refused = connect_as(home, NULL);
@@ -392,6 +393,8 @@ TEAMS_STORY(waiting_fetches_delay_only_their_user)
         kafka_send_bytes(c, frame.data, frame.len);
     }
     check_exhausted(&lane->intake->kafka_requests.pool);
+    run_ms(world, 6000); /* twice the time after which a stalled client is closed */
+    CHECK(kafka_node_metrics(world, home).connections_timed_out_total == 0);
     check_others_work();
 }
 
@@ -522,7 +525,7 @@ TEAMS_STORY(subscriptions_are_refused_only_to_their_heaviest_user)
     int code;
     while ((code = subscribe(c)) == 0) {
     }
-    CHECK(code == SLUICE_E_BUSY);
+    CHECK(code == SLUICE_E_BUSY && lane->intake->subscriptions.used == 8);
     check_exhausted(&lane->intake->subscriptions);
     CHECK(subscribe(connect_native(&ann)) == 0 && subscribe(connect_native(&root)) == 0);
     env_conn_close(&c->conn);

@@ -313,6 +313,29 @@ STORY(one_user_leaves_read_ahead_to_others)
     CHECK(offset > 0 && read_ahead_at(s, &ann, offset) > offset);
 }
 
+STORY(one_stream_leaves_uploads_to_others)
+{
+    tier_open(w);
+    const struct shard *heavy = leading_shard(w);
+    const unsigned home = await_leader(w, NO_NODE);
+    object_sim_set_faults(tier.store, OBJECT_SIM_ALL,
+                          &(struct object_sim_faults){.delay_ns = {500 * MS, 500 * MS}});
+    put_batches(w, 600, 0);
+    for (char name[] = "a"; leading_shard(w) == heavy || leading_shard(w)->lane != heavy->lane;) {
+        CHECK(name[0]++ < 'r');
+        create_stream(w, 0, name, 1);
+    }
+    const struct shard *light = leading_shard(w);
+    struct client *c = dial(w, home);
+    CHECK(decode(client_await(c, put_send(c, NULL, 0, 1, 10000), 5000)).code == 0);
+    const struct fair_pool *uploads = &heavy->lane->tier->uploads;
+    CHECK(uploads->used == uploads->limit && uploads->refusals > 0);
+    for (unsigned i = 0; light->state.manifest.stored == 0; i++) {
+        CHECK(i < 600 && heavy->state.manifest.stored < end_offset() / 2);
+        run_ms(w, 100);
+    }
+}
+
 /* ---- compacted copies ---- */
 
 static void count_result(struct shard *s, const struct live_request *q, struct live_result *result)
@@ -376,6 +399,7 @@ int main(void)
         cmocka_unit_test(one_user_leaves_the_store_cache_to_others),
         cmocka_unit_test(one_user_leaves_read_ahead_to_others),
         cmocka_unit_test(readers_of_compacted_copies_have_shares_and_take_turns),
+        cmocka_unit_test(one_stream_leaves_uploads_to_others),
         cmocka_unit_test(a_compaction_pass_waits_for_one_turn_of_another_account),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
