@@ -22,7 +22,7 @@ librdkafka=("${options[@]}" "ssl.ca.location=$SLUICE_CA" "sasl.username=$key"
 in_background "$work/leak.log" "$python" -c '
 import sys, time, confluent_kafka
 options = dict(a.split("=", 1) for a in sys.argv[1:])
-leaked = [confluent_kafka.Producer(options) for _ in range(20)]
+leaked = [confluent_kafka.Producer(options) for _ in range(25)]
 for p in leaked:
     p.produce("orders", b"leak")
 time.sleep(600)' "${librdkafka[@]}" enable.sparse.connections=false
