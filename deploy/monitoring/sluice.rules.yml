@@ -144,7 +144,7 @@ groups:
           summary: "Producers are exceeding the shards' write limits."
           description: "Add shards, or disable the stream's limits."
       - alert: SluicePoolRefusing
-        expr: rate(sluice_pool_refusals_total{pool!="backlog_reads"}[5m]) > 0
+        expr: rate(sluice_pool_refusals_total{pool!~"backlog_reads|raft_log_bytes"}[5m]) > 0
         for: 30m
         labels: {severity: warning}
         annotations:

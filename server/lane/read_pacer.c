@@ -10,9 +10,11 @@ enum {
     WINDOWS_PER_S = 16,
     NODE_WRITES_MS = 1500,
     YIELD_MS = 1000,
-    PAUSE_PER_BUSY = 3,  /* yielding reads get a quarter of the lane's time, */
-    READS_PER_WRITE = 8, /* or more if the pauses would limit them to this multiple of the writes */
-    PAUSE_MAX_NS = 50000000
+    /* Short reads hardly delay a put, so the pause grows with the square of their lane time. */
+    EQUAL_PAUSE_NS = 500000,
+    PAUSE_PER_BUSY_MAX = 8,
+    READS_PER_WRITE = 8, /* pauses do not limit reads to less than this multiple of the writes */
+    PAUSE_MAX_NS = 100000000
 };
 
 static bool is_yielding(const struct lane *l)
@@ -98,7 +100,8 @@ static uint64_t pause_ns(const struct lane *l)
     uint64_t busy = max_u64(busy_ns(l->env), p->busy_ns) - p->busy_ns;
     uint64_t rate = READS_PER_WRITE * max_u64(p->written, p->written_before);
     uint64_t longest = min_u64(p->finished * 1000000000 / max_u64(rate, 1), PAUSE_MAX_NS);
-    return min_u64(PAUSE_PER_BUSY * busy, longest);
+    uint64_t percent = min_u64(100 * busy / EQUAL_PAUSE_NS, 100 * (uint64_t)PAUSE_PER_BUSY_MAX);
+    return min_u64(busy / 100 * percent, longest);
 }
 
 static void start_pause(struct env_msg *m)

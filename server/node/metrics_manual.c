@@ -80,7 +80,7 @@ static const struct metric_advice {
     {"pool_refusals_total", "increasing for 30 minutes",
      "A shared pool keeps refusing or delaying its heaviest user.",
      "Run 'sluice quota usage' to find that user. Set a quota, or add capacity.",
-     "SluicePoolRefusing", "rate(sluice_pool_refusals_total{pool!=\"backlog_reads\"}[5m]) > 0",
+     "SluicePoolRefusing", "rate(sluice_pool_refusals_total{pool!~\"backlog_reads|raft_log_bytes\"}[5m]) > 0",
      "30m", "warning"},
     {"quota_used", "above 90 % of `sluice_quota_limit` for 15 minutes",
      "A user or account is near its quota of shards or stored bytes.",
