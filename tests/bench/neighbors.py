@@ -203,7 +203,7 @@ NEIGHBORS: dict[str, tuple[int, Callable[[int], None], str]] = {
     "backlog-kafka": (48, lambda i: read_kafka(i, b"old", args.records), "fetch_bytes_total"),
     "backlog-compacted": (
         48,
-        lambda i: read_kafka(i, b"table", args.records // 4),
+        lambda i: read_kafka(i, b"table", args.records // 16),
         "compacted_reads_total",
     ),
     "leaked-connections": (3, leak_connections, "kafka_connections"),
@@ -309,7 +309,7 @@ def create_streams() -> list[str]:
     (args.work / "lines").write_bytes((b"x" * 10000 + b"\n") * 2000)
     bob.cli("stream create limited --shards 3 --limits kinesis")
     bob.cli("stream create unlimited --shards 3 --limits off")
-    bob.cli(f"bench put --stream table --shards {SHARDS} --records {args.records // 4}")
+    bob.cli(f"bench put --stream table --shards {SHARDS} --records {args.records // 16}")
     admin.cli("stream update table --cleanup compact --max-compaction-lag 1s")
     bob.cli(f"bench put --stream old --shards {SHARDS} --records {args.records}")
     c, arn = bob.connect_http(0), STREAM_ARN + "old"
@@ -328,7 +328,7 @@ parser.add_argument("names", nargs="*", metavar="NEIGHBOR", help=", ".join(NEIGH
 parser.add_argument("--seconds", type=int, default=8, help="of each measurement")
 parser.add_argument("--rounds", type=int, default=3)
 parser.add_argument("--rate", type=int, default=500, help="the paced user's records per second")
-parser.add_argument("--records", type=int, default=100000, help="of 1 KiB, in the backlog")
+parser.add_argument("--records", type=int, default=400000, help="of 1 KiB, in the backlog")
 args = parser.parse_intermixed_args()
 names = args.names or list(NEIGHBORS)
 if not set(names) <= set(NEIGHBORS):
