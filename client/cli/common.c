@@ -8,6 +8,7 @@
 
 #include "client/cli/request_busy.h"
 #include "client/common/moment.h"
+#include "client/lib/limit_warning.h"
 #include "proto/utf8.h"
 #include "proto/util/calendar.h"
 #include "proto/version.h"
@@ -53,7 +54,7 @@ int cli_failed(struct cli *c, const char *what, int code, enum sluice_outcome ou
 
 /* ---- the loop -------------------------------------------------------------------------------------------------------------- */
 
-/* While no node is connected, who waits wants to know why. */
+/* Explains a wait for a limit, or while no node is connected. */
 static void trouble(void *user, const char *address, const char *why)
 {
     struct cli *c = user;
@@ -65,7 +66,8 @@ static void trouble(void *user, const char *address, const char *why)
     if (c->client != NULL) {
         sluice_client_stats(c->client, &stats);
     }
-    if (stats.connects == stats.connections_lost) {
+    bool is_limit = c->client != NULL && limit_warning_take(c->client) != NULL;
+    if (is_limit || stats.connects == stats.connections_lost) {
         fprintf(stderr, "sluice: %s: %s; retrying\n", address, why);
         if ((c->endpoints == NULL || c->endpoints[0] == '\0') && strstr(why, "refused") != NULL) {
             fputs("  Start a local cluster with 'sluice dev', or select a cluster with --endpoint "

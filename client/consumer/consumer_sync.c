@@ -8,6 +8,8 @@
 
 #include <stdlib.h>
 
+#include "client/lib/limit_warning.h"
+
 enum {
     LEASE_MS_DEFAULT = 6000,
     SYNC_MIN_MS = 20,
@@ -280,6 +282,10 @@ static void sync_send(struct sluice_consumer *c)
 {
     if (c->syncing || c->making || c->ended || c->end_code != 0) {
         return;
+    }
+    const char *refusal = limit_warning_take(c->client);
+    if (refusal != NULL) {
+        consumer_report_error(c, "%s; retrying", refusal);
     }
     uint64_t now = env_boot_ns(c->env), since_ns = c->sync_ns != 0 ? now - c->sync_ns : 0;
     Sluice__ApplicationSync m = SLUICE__APPLICATION_SYNC__INIT;

@@ -294,6 +294,7 @@ struct sluice_client {
     uint8_t cluster_id[16]; /* from the last hello; zeros before the first */
     uint64_t slept_ns, woke_ns; /* for how long this process did not run, in all; when that was last noticed */
     struct client_zone *zone; /* zone.h; NULL: none. Only the owner's is used */
+    struct { uint64_t next_ms; bool pending; char text[512]; } limit_warning; /* limit_warning.h */
 };
 
 /* Returns a new reference to `prefix`, or to the client's own prefix if that is NULL. */

@@ -12,6 +12,7 @@
 #include <stdlib.h>
 
 #include "client/lib/client_impl.h"
+#include "client/lib/limit_warning.h"
 
 enum { TICK_MS = 100, PING_AFTER_MS = 400, PING_UNANSWERED_MS = 1000, QUIET_MS = 650, BACKOFF_MIN_MS = 5, BACKOFF_BASE_MS = 25, BACKOFF_CAP_MS = 1000, SILENT_REST_MS = 500, SLOTS_MAX = 1 << 16 };
 enum { SLOWEST_NS_PER_BYTE = 16000 }; /* 62 KB/s: an answer may stand behind what is being pushed, and without credit from us that ends */
@@ -288,6 +289,10 @@ static void hello_done(struct request *r, const struct answer *a)
     struct node *n = w->node;
     if (a->code != 0) {
         if (n != NULL) {
+            /* note_trouble() reports a first failure, and other connections are optional. */
+            if (a->code == SLUICE_E_BUSY && n->failures > 0 && n->first == NULL) {
+                limit_warning_report(n->client, n->address, a->message);
+            }
             wire_fail(w, hello_refused(n, a), trouble_make(TROUBLE_REFUSED, a->message));
         }
         return;

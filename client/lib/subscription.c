@@ -9,6 +9,7 @@
 #include <stdlib.h>
 
 #include "client/lib/client_impl.h"
+#include "client/lib/limit_warning.h"
 #include "client/lib/zone.h"
 
 enum {
@@ -399,6 +400,9 @@ static void refused(struct sluice_subscription *s, const struct answer *a)
     } else if (sluice_error_retry(a->code) == SLUICE_RETRY_NEVER) {
         end(s, a->code, a->message, NULL);
     } else {
+        if (a->code == SLUICE_E_BUSY) {
+            limit_warning_report(s->client, s->node->address, a->message);
+        }
         retry(s, a);
     }
 }
