@@ -82,7 +82,7 @@ bool admission_take(struct lane *l, const struct caller *caller, struct client_s
     const struct tenant tenant = tenant_of_caller(caller);
     if (caller->kind == CALLER_NODE ? pool->used < l->admission->nodes_max
                                     : lane_pool_admits(l, pool, caller, 1)) {
-        slot->taken = traffic_connect(l, caller, &slot->user, err);
+        slot->taken = slot->of_worker || traffic_connect(l, caller, &slot->user, err);
         slot->share = fair_pool_take(pool, &tenant, slot->taken);
         return slot->taken;
     }

@@ -22,6 +22,7 @@ struct client_slot {
     struct fair_share *share;
     bool taken;
     struct traffic_user *user; /* counts it for the connection quota, or is NULL */
+    bool of_worker;            /* set before admission: no quota may stop everyone's jobs */
 };
 
 struct admission {

@@ -350,6 +350,18 @@ static void hello_client(struct connection *c, const Sluice__Hello *m, uint64_t 
     }
 }
 
+/* The permission alone does not identify a worker, because broad policies include it. */
+static bool is_worker(const struct connection *c, const Sluice__Hello *m)
+{
+    static const char agent[] = "sluice-worker/";
+    const struct access_question q = {.caller = &c->caller,
+                                      .action = "sluice:RunJobs",
+                                      .resource = "*",
+                                      .now_ms = env_wall_ms(c->lane->env)};
+    return c->caller.kind == CALLER_USER && strncmp(m->agent, agent, sizeof agent - 1) == 0 &&
+           access_allows(c->lane->access, &q, NULL, NULL) == 0;
+}
+
 void connection_admit_client(struct connection *c, const Sluice__Hello *m, uint64_t correlation)
 {
     char why[ERR_MAX];
@@ -377,6 +389,7 @@ void connection_admit_client(struct connection *c, const Sluice__Hello *m, uint6
     const char *zone = lane_get_zone(c->lane);
     c->other_zone = m->zone[0] != '\0' && zone[0] != '\0' && strcmp(m->zone, zone) != 0;
     code = code == 0 && m->job[0] != '\0' ? act(c, m, why) : code;
+    c->slot.of_worker = code == 0 && is_worker(c, m);
     if (code == 0 && !c->local && !admission_take(c->lane, &c->caller, &c->slot, why)) {
         code = SLUICE_E_BUSY;
     }
