@@ -115,6 +115,9 @@ bool cli_open(struct cli *c)
     }
     struct sluice_client_options o = {.endpoints = c->endpoints, .agent = "sluice-cli/" SLUICE_VERSION, .call_timeout_ms = 15000, .trouble = trouble, .user = c};
     o.rewound = print_rewind;
+    if (c->command == &cli_stream_update) { /* all of its requests go to that account */
+        o.account = cli_value(c, "account");
+    }
     sluice_client_environment(&o);
     int code = sluice_client_open(c->env, &o, &c->client);
     if (code == SLUICE_E_INVALID) {

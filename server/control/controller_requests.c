@@ -430,7 +430,7 @@ static void lead_node(struct call *call)
         call_error(call, SLUICE_E_INVALID, why);
     } else if (n == NULL && e.kind == CONTROLLER_NODE_STATE) {
         call_error(call, SLUICE_E_NOT_FOUND, "no such node");
-    } else if (held > 0 && replicas_need_node(call->c->map, e.node.id, call->reason)) {
+    } else if (held > 0 && replicas_need_node(call->c, e.node.id, call->reason)) {
         call_error(call, SLUICE_E_IN_USE, call->reason);
     } else if (held > 0) {
         snprintf(call->reason, sizeof call->reason,

@@ -329,6 +329,18 @@ static int update(struct cli *c)
     if (cli_flag(c, "no-wait") && shards == 0 && replicas == 0) {
         return cli_usage(c, "--no-wait requires --shards or --replicas");
     }
+    const char *account = cli_value(c, "account");
+    if (account != NULL && (strspn(account, "0123456789") != 12 || account[12] != '\0')) {
+        return cli_usage(c, "--account: expected 12 digits, not '%s'", account);
+    }
+    unsigned allowed = 1u + (cli_value(c, "limits") != NULL) + (replicas != 0) +
+                       cli_flag(c, "no-wait") + cli_flag(c, "yes");
+    if (account != NULL && c->n_given > allowed) {
+        return cli_usage(c, "--account applies only to --limits and --replicas");
+    }
+    if (account != NULL && !cli_open(c)) {
+        return CLI_FAILED;
+    }
     Sluice__TopicConfigReply *plan;
     int status = stream_config_apply(c, 0, &topic, &record_max, &plan);
     if (status != CLI_DONE) {
@@ -370,8 +382,11 @@ static int update(struct cli *c)
     if (status == 0 && replicas != 0) {
         cli_free(reply);
         reply = NULL;
-        status =
-            stream_replicas_change(c, m.name, (uint32_t)replicas, cli_flag(c, "no-wait"), &reply);
+        bool no_wait = cli_flag(c, "no-wait") || (account != NULL && !may_describe(c));
+        status = stream_replicas_change(c, m.name, (uint32_t)replicas, no_wait, &reply);
+        if (status == 0 && no_wait && !cli_flag(c, "no-wait")) {
+            fputs("the replicas change in the background; see 'sluice cluster status'\n", stderr);
+        }
     }
     if (status == 0 && shards != 0) {
         changed = changed == NULL && replicas != 0 ? "replica count was" : changed;
@@ -430,6 +445,7 @@ const struct cli_command cli_stream_update = {
       "new number of open shards, from half to twice the current number. The key range is divided "
       "equally. With distribution kafka: any higher number"},
      {"replicas", "N", "new number of replicas per shard, 1 to 5"},
+     {"account", "ID", "with --limits or --replicas: the stream's account (default: yours)"},
      {"no-wait", NULL, "do not wait for the new shards or replicas"},
      CLI_YES_OPTION},
     update};

@@ -103,8 +103,9 @@ static unsigned count_streams_below(const struct controller *c, const struct clu
     return n;
 }
 
-const char *replicas_lowering_advice(const struct cluster_map *map, const struct map_stream *s,
-                                     unsigned nodes, char advice[REPLICAS_ADVICE_MAX])
+const char *replicas_lowering_advice(const struct controller *c, const struct cluster_map *map,
+                                     const struct map_stream *s, unsigned nodes,
+                                     char advice[REPLICAS_ADVICE_MAX])
 {
     const struct map_stream *owner = map_internal_owner(map, s->account, s->name);
     s = owner != NULL ? owner : s;
@@ -112,14 +113,16 @@ const char *replicas_lowering_advice(const struct cluster_map *map, const struct
     if (map_stream_hidden(s)) {
         snprintf(advice, REPLICAS_ADVICE_MAX, "run 'sluice cluster config set replicas %u'", nodes);
     } else {
-        snprintf(advice, REPLICAS_ADVICE_MAX, "run 'sluice stream update %s --replicas %u'",
-                 s->name, nodes);
+        bool own = strcmp(s->account, c->settings->account) == 0;
+        snprintf(advice, REPLICAS_ADVICE_MAX, "run 'sluice stream update %s%s%s --replicas %u'",
+                 s->name, own ? "" : " --account ", own ? "" : s->account, nodes);
     }
     return advice;
 }
 
-bool replicas_need_node(const struct cluster_map *map, uint32_t node, char err[ERR_MAX])
+bool replicas_need_node(const struct controller *c, uint32_t node, char err[ERR_MAX])
 {
+    const struct cluster_map *map = c->map;
     const struct map_node *n = cluster_map_node(map, node);
     bool counted = n != NULL && (n->state == NODE_ALIVE || n->state == NODE_DEAD);
     unsigned others = replica_count_nodes(map) - counted;
@@ -131,7 +134,7 @@ bool replicas_need_node(const struct cluster_map *map, uint32_t node, char err[E
                     "cannot remove node %u: %s has %u replicas, but only %u node%s would remain. "
                     "Add a node, or %s; then drain node %u",
                     node, stream_title(s->name, title), s->replicas, others, others == 1 ? "" : "s",
-                    replicas_lowering_advice(map, s, others, advice), node);
+                    replicas_lowering_advice(c, map, s, others, advice), node);
             return true;
         }
     }
@@ -153,7 +156,7 @@ bool replicas_status_note(const struct controller *c, const struct cluster_map *
         cause = "they are added when the cluster reaches feature level 15";
     } else if (nodes < wanted) {
         cause = "add a node, or ";
-        remedy = replicas_lowering_advice(map, s, nodes, advice);
+        remedy = replicas_lowering_advice(c, map, s, nodes, advice);
     }
     if (streams > 1) {
         snprintf(others, sizeof others, " (%u streams lack replicas)", streams);

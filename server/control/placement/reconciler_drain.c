@@ -150,7 +150,7 @@ unsigned drain_look(const struct controller *c, const struct cluster_map *map, u
                 "%s has %u replicas, but only %u other node%s can hold them: add a node "
                 "or start one, keep this one ('sluice node undrain %u'), or %s",
                 stream, shard->stream->replicas, others, others == 1 ? "" : "s", node,
-                replicas_lowering_advice(map, shard->stream, others, advice));
+                replicas_lowering_advice(c, map, shard->stream, others, advice));
         break;
     case DRAIN_TARGET_DOWN:
         err_set(err, "node %u, the target for a replica of %s, is down: start it", to, stream);

@@ -24,11 +24,12 @@ void replicas_add_stats(const struct controller *c, const struct cluster_map *ma
                         struct controller_stats *out);
 /* Returns true, and fills `err` with the remedy, if a stream has more replicas than the other nodes
  * can hold. */
-bool replicas_need_node(const struct cluster_map *map, uint32_t node, char err[ERR_MAX]);
+bool replicas_need_node(const struct controller *c, uint32_t node, char err[ERR_MAX]);
 /* Writes the advice for lowering the stream's count to `nodes`, as an imperative. */
-enum { REPLICAS_ADVICE_MAX = 320 };
-const char *replicas_lowering_advice(const struct cluster_map *map, const struct map_stream *s,
-                                     unsigned nodes, char advice[REPLICAS_ADVICE_MAX]);
+enum { REPLICAS_ADVICE_MAX = 352 };
+const char *replicas_lowering_advice(const struct controller *c, const struct cluster_map *map,
+                                     const struct map_stream *s, unsigned nodes,
+                                     char advice[REPLICAS_ADVICE_MAX]);
 
 /* ---- reconciler_replicas.c ---- */
 
