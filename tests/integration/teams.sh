@@ -13,6 +13,9 @@ must "an access key" exits 0 "$sluice" user key create ann --account $team
 mapfile -t key < <(grep -o 'AWS_[A-Z_]*=.*' "$work/out")
 ann=(env -u SLUICE_CERT -u SLUICE_KEY "${key[@]}" "$sluice")
 must "the team's stream" until_ok 10 exits 0 "${ann[@]}" stream create orders --shards 9
+# The advice is about the first stream, so check it before internal ones exist.
+check "a node cannot be removed" exits 1 "$sluice" node remove 3
+check "and the advice names the account" says "stream update orders --account $team --replicas 2"
 must "a consumer" exits 0 "${ann[@]}" consumer register orders c
 
 # warns PATTERN ARGUMENT...: Ann's command prints the pattern once while it waits.
@@ -59,9 +62,7 @@ must "the delivery is deleted" exits 0 "${ann[@]}" delivery delete d
 
 must "the operator's stream of that name" exits 0 "$sluice" stream create orders --replicas 1
 settings() { "$@" -o json stream describe orders | jq -r '"\(.limits) \(.wanted_replicas)"'; }
-check "a node cannot be removed" exits 1 "$sluice" node remove 3
-check "and the advice names the account" says "stream update orders --account $team --replicas 2"
-check "the operator follows it, and lifts the limits" \
+check "the operator follows the advice, and lifts the limits" \
     exits 0 "$sluice" stream update orders --account $team --replicas 2 --limits off
 check "of the team's stream" until_prints 10 "off 2" settings "${ann[@]}"
 check "other settings remain the team's" \
