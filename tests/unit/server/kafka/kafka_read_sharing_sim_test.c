@@ -100,7 +100,7 @@ static uint64_t measure_pauses(struct world *w, const struct user *reader)
     uint64_t steps = 0, paused = 0;
     CHECK(put(shared.writer, NULL, 0, 1).code == 0);
     for (unsigned i = 0; i < FETCHES; i++) {
-        fetch_send(c, 0, 0);
+        fetch_send(c, i % (BACKLOG_BATCHES / 2), 0);
     }
     while (steps == 0 || pacer->waiting.n > 0) {
         sim_run_until(w->sim, sim_now_ns(w->sim) + 10000);
@@ -114,6 +114,8 @@ static uint64_t measure_pauses(struct world *w, const struct user *reader)
 STORY(backlog_reads_pause_only_for_the_writes_of_another_user)
 {
     open_backlog(w);
+    /* Each read counts as at least 1 ms of lane time, and all end within a second. */
+    sim_host_set_disk(w->nodes[0].host, &(struct sim_disk){.read_ns = {1000000, 1000000}});
     sim_host_set_busy(w->nodes[0].host, true);
     CHECK(measure_pauses(w, &shared.admin) == 0);
     shared.window_peak = 0;
