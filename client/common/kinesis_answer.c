@@ -8,17 +8,18 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "proto/base64.h"
 #include "proto/util/json_scan.h"
 
 enum { DEPTH_MAX = 16 };
-enum token { T_ERROR, T_OBJECT, T_LIST, T_END, T_KEY, T_TEXT, T_OTHER, T_DONE };
+enum token { T_ERROR, T_OBJECT, T_LIST, T_END, T_KEY, T_TEXT, T_BYTES, T_ZERO, T_OTHER, T_DONE };
 
 struct reader {
     bool cbor;
     const uint8_t *p, *end;
     unsigned depth;
     struct level { bool object, value; uint64_t left; } levels[DEPTH_MAX + 1]; /* value: a key's value is next; left: items to come (CBOR), UINT64_MAX: not known */
-    const char *text; /* of the last T_KEY or T_TEXT */
+    const char *text; /* of the last T_KEY, T_TEXT or T_BYTES */
     size_t text_n;
 };
 
@@ -94,8 +95,9 @@ static enum token json_next(struct reader *r)
         }
         l->value = false;
         after = json_scalar_end((const char *)r->p, (const char *)r->end);
+        bool zero = *r->p == '0' && after == (const char *)r->p + 1;
         r->p = after != NULL ? (const uint8_t *)after : r->end;
-        return after != NULL ? T_OTHER : T_ERROR;
+        return zero ? T_ZERO : after != NULL ? T_OTHER : T_ERROR;
     }
 }
 
@@ -162,7 +164,7 @@ static enum token cbor_next(struct reader *r)
         r->text = (const char *)r->p;
         r->text_n = (size_t)n;
         r->p += n;
-        return key ? T_KEY : major == 3 ? T_TEXT : T_OTHER;
+        return key ? T_KEY : major == 3 ? T_TEXT : T_BYTES;
     case 4:
     case 5:
         if (!indefinite && n > (uint64_t)(r->end - r->p)) { /* an item takes a byte at least */
@@ -170,7 +172,7 @@ static enum token cbor_next(struct reader *r)
         }
         return push(r, major == 5, indefinite ? UINT64_MAX : major == 5 ? 2 * n : n);
     default:
-        return indefinite ? T_ERROR : T_OTHER;
+        return indefinite ? T_ERROR : major == 0 && n == 0 ? T_ZERO : T_OTHER;
     }
 }
 
@@ -259,6 +261,65 @@ bool kinesis_outcomes_read(bool cbor, const void *p, size_t n, size_t expected, 
 {
     struct outcomes counted = {0}, told = {.each = each, .user = user};
     return read_all(cbor, p, n, answer_member, &counted) && counted.n == expected && read_all(cbor, p, n, answer_member, &told);
+}
+
+/* Reads a binary value into r->text. Returns false if the next value is not one. */
+static bool read_blob(struct reader *r, struct out_buffer *scratch)
+{
+    enum token t = next(r);
+    if (r->cbor || t != T_TEXT) {
+        return t == T_BYTES;
+    }
+    const char *encoded = r->text;
+    size_t n = r->text_n, bad_at;
+    uint8_t *out = out_reserve(scratch, n + 1);
+    r->text = (const char *)out;
+    /* The second attempt is for servers that escape slashes. */
+    return base64_decode(out, encoded, n, &r->text_n, &bad_at) == BASE64_OK ||
+           (json_read_string(encoded, (const char *)r->end, (char *)out, &n) != NULL &&
+            base64_decode(out, r->text, n, &r->text_n, &bad_at) == BASE64_OK);
+}
+
+static bool read_page_record_member(struct reader *r, void *user)
+{
+    struct kinesis_page *page = user;
+    if (!is(r, "Data")) {
+        return skip(r, next(r));
+    }
+    if (!read_blob(r, page->scratch)) {
+        return false;
+    }
+    page->records++;
+    page->on_record(page->user, (const uint8_t *)r->text, r->text_n);
+    return true;
+}
+
+static bool read_page_member(struct reader *r, void *user)
+{
+    struct kinesis_page *page = user;
+    bool records = is(r, "Records"), lag = is(r, "MillisBehindLatest");
+    bool iterator = is(r, "NextShardIterator") || is(r, "ShardIterator");
+    enum token t = next(r);
+    if (records && t == T_LIST) {
+        for (t = next(r); t == T_OBJECT; t = next(r)) {
+            size_t before = page->records;
+            if (!object_each(r, read_page_record_member, page) || page->records != before + 1) {
+                return false;
+            }
+        }
+        return t == T_END;
+    }
+    if (iterator && t == T_TEXT) {
+        cut(r, page->iterator, sizeof page->iterator);
+        return r->text_n <= KINESIS_ITERATOR_MAX;
+    }
+    page->caught_up = lag ? t == T_ZERO : page->caught_up;
+    return skip(r, t);
+}
+
+bool kinesis_page_read(bool cbor, const void *p, size_t n, struct kinesis_page *page)
+{
+    return read_all(cbor, p, n, read_page_member, page);
 }
 
 struct error { char *type, *message; };

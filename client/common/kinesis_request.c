@@ -7,6 +7,7 @@
 #include <string.h>
 
 #include "proto/base.h"
+#include "proto/base64.h"
 #include "proto/sigv4.h"
 #include "proto/util/calendar.h"
 #include "proto/version.h"
@@ -79,7 +80,7 @@ static size_t put(uint8_t *out, size_t at, const void *p, size_t n)
 
 static size_t put_text(uint8_t *out, size_t at, const char *text) { return put(out, at, text, strlen(text)); }
 
-enum cbor_major { CBOR_BYTES = 2, CBOR_TEXT = 3, CBOR_LIST = 4, CBOR_MAP = 5 };
+enum cbor_major { CBOR_UNSIGNED = 0, CBOR_BYTES = 2, CBOR_TEXT = 3, CBOR_LIST = 4, CBOR_MAP = 5 };
 
 static size_t put_head(uint8_t *out, size_t at, enum cbor_major major, uint64_t n)
 {
@@ -103,7 +104,7 @@ static size_t entry(bool cbor, const char *key, size_t key_n, const void *data, 
     }
     size_t at = put_text(out, 0, "{\"Data\":\"");
     if (out != NULL) {
-        EVP_EncodeBlock(out + at, data, (int)n); /* ends with a NUL, which the next piece writes over */
+        base64_encode((char *)out + at, data, n);
     }
     at = put_text(out, at + (n + 2) / 3 * 4, "\",\"PartitionKey\":\"");
     return put_text(out, put(out, at, key, key_n), "\"},");
@@ -122,13 +123,32 @@ size_t kinesis_prefix_write(bool cbor, const char *stream, unsigned records, uin
     return (size_t)snprintf((char *)out, KINESIS_PREFIX_MAX, "{\"StreamName\":\"%s\",\"Records\":[", stream);
 }
 
-unsigned kinesis_body_end(bool cbor, struct iovec *iov, unsigned n_iov)
+size_t kinesis_body_end(bool cbor, uint8_t *body, size_t n)
+{
+    return cbor ? n : put_text(body, n - 1, "]}");
+}
+
+size_t kinesis_write_get_iterator(bool cbor, const char *stream, const char *shard, uint8_t *out)
 {
     if (cbor) {
-        return n_iov;
+        size_t at = put_head(out, 0, CBOR_MAP, 3);
+        at = put_name(out, put_name(out, at, "StreamName"), stream);
+        at = put_name(out, put_name(out, at, "ShardId"), shard);
+        return put_name(out, put_name(out, at, "ShardIteratorType"), "TRIM_HORIZON");
     }
-    static const char suffix[] = "]}";
-    iov[n_iov - 1].iov_len--;
-    iov[n_iov] = (struct iovec){(void *)(uintptr_t)suffix, 2};
-    return n_iov + 1;
+    return (size_t)snprintf(
+        (char *)out, KINESIS_PREFIX_MAX + strlen(shard),
+        "{\"StreamName\":\"%s\",\"ShardId\":\"%s\",\"ShardIteratorType\":\"TRIM_HORIZON\"}", stream,
+        shard);
+}
+
+size_t kinesis_write_get_records(bool cbor, const char *iterator, unsigned limit, uint8_t *out)
+{
+    if (cbor) {
+        size_t at = put_head(out, 0, CBOR_MAP, 2);
+        at = put_name(out, put_name(out, at, "ShardIterator"), iterator);
+        return put_head(out, put_name(out, at, "Limit"), CBOR_UNSIGNED, limit);
+    }
+    return (size_t)snprintf((char *)out, KINESIS_PREFIX_MAX + strlen(iterator),
+                            "{\"ShardIterator\":\"%s\",\"Limit\":%u}", iterator, limit);
 }

@@ -1,7 +1,7 @@
 /* kinesis_request.h: requests to the Kinesis API from the client's side: heads signed with Signature version 4, and bodies of PutRecords.
  *
- * A body is put together without copies: all records of a load are written once as *entries* of equal size, one behind the other, and a body is a prefix, some entries, and
- * in JSON a suffix. Nothing here knows sockets or clocks. */
+ * A body is a prefix, an *entry* per record, and in JSON a suffix.
+ * Nothing here knows sockets or clocks. */
 #ifndef SLUICE_KINESIS_REQUEST_H
 #define SLUICE_KINESIS_REQUEST_H
 
@@ -16,6 +16,7 @@ enum {
     KINESIS_PREFIX_MAX = 512,  /* bytes before the entries, for names of up to 128 bytes */
     KINESIS_CREDENTIAL_MAX = 128,
     KINESIS_REGION_MAX = 64,
+    KINESIS_GET_RECORDS_MAX = 10000,
     KINESIS_RECORDS_MAX = 500  /* in one request */
 };
 
@@ -40,7 +41,12 @@ size_t kinesis_entry_size(bool cbor, size_t key_n, size_t n);
 void kinesis_entry_write(bool cbor, const char *key, size_t key_n, const void *data, size_t n, uint8_t *out);
 /* What stands before the entries of a body with so many records; returns its bytes. stream: up to 128 bytes, needs no escapes. */
 size_t kinesis_prefix_write(bool cbor, const char *stream, unsigned records, uint8_t out[KINESIS_PREFIX_MAX]);
-/* What ends the pieces of a body whose entries are there: cuts the last comma and adds the suffix, in JSON. Room for one more piece. Returns the number of pieces. */
-unsigned kinesis_body_end(bool cbor, struct iovec *iov, unsigned n_iov);
+/* Completes a body of n bytes that ends with an entry. Returns its size, at most n + 1. */
+size_t kinesis_body_end(bool cbor, uint8_t *body, size_t n);
+
+/* These write the bodies of GetShardIterator (at TRIM_HORIZON) and GetRecords, and return their
+ * sizes. `out` holds KINESIS_PREFIX_MAX bytes more than `shard` or `iterator`. Nothing is escaped. */
+size_t kinesis_write_get_iterator(bool cbor, const char *stream, const char *shard, uint8_t *out);
+size_t kinesis_write_get_records(bool cbor, const char *iterator, unsigned limit, uint8_t *out);
 
 #endif

@@ -19,6 +19,12 @@ static void each(void *user, size_t index, const struct kinesis_outcome *o)
     }
 }
 
+static void add_record(void *user, const uint8_t *data, size_t n)
+{
+    *(size_t *)user += n;
+    free(fuzz_copy(data, n));
+}
+
 static void any(bool cbor, const uint8_t *data, size_t size)
 {
     uint8_t *copy = fuzz_copy(data, size);
@@ -34,6 +40,12 @@ static void any(bool cbor, const uint8_t *data, size_t size)
     kinesis_error_read(cbor, copy, size, type, message);
     sluice_assert(strlen(type) < sizeof type && strlen(message) < sizeof message);
     kinesis_throttled(type);
+    size_t bytes = 0;
+    struct out_buffer scratch = {0};
+    struct kinesis_page page = {.on_record = add_record, .user = &bytes, .scratch = &scratch};
+    kinesis_page_read(cbor, copy, size, &page);
+    sluice_assert(bytes <= size && strlen(page.iterator) <= KINESIS_ITERATOR_MAX);
+    out_free(&scratch);
     free(copy);
 }
 

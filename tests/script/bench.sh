@@ -100,6 +100,12 @@ for format in json cbor; do
     is "kinesis, $format" "$form and $cost and .records == 3210 and .bytes == 3287040 and .shards == 2 and .kinesis == \"$format\" and .requests >= 7 and .throttled == 0"
     runs 0 "$sluice" bench read --records 3310 --stream k-$format
     is "what was put can be read" "$form and .records == 3310"
+    get=("$sluice" bench read --kinesis "$url" --stream "k-$format")
+    [ $format = json ] || get+=(--cbor)
+    runs 0 "${get[@]}" --records 3310 --batch 500
+    is "GetRecords, $format" "$form and .records == 3310 and .bytes == 3389440 and .requests >= 7"
+    runs 1 "${get[@]}" --records 3311 --connections 3
+    is "GetRecords of too few records" '.records == 3310 and .errors == 1'
     runs 0 "$sluice" -o json shard list k-$format
     is "and lies evenly on the shards" 'map(.next - .first) | add == 3310 and min > 1000'
 done

@@ -198,8 +198,20 @@ int bench_e2e_run(struct bench_e2e *e);
 
 /* ---- bench_kinesis.c ---- */
 
-/* sluice bench put --kinesis. Returns the exit status. */
-int bench_kinesis(struct cli *c);
+#define BENCH_OPTIONS_KINESIS(action, batch) \
+    {"kinesis", "URL,...", action " the Kinesis endpoints at these URLs"}, \
+    {"cbor", NULL, "with --kinesis: use CBOR instead of JSON"}, \
+    {"connections", "N", \
+     "with --kinesis: number of connections, each with one request at a time (default 1)"}, \
+    {"batch", "N", "with --kinesis: records per request (default " batch ")"}, \
+    {"ca", "FILE", \
+     "with --kinesis: PEM file of trusted CA certificates (default: $AWS_CA_BUNDLE, or the " \
+     "system trust store)"}
+
+/* Runs `sluice bench put --kinesis` or `sluice bench read --kinesis`. Returns the exit status. */
+int bench_kinesis(struct cli *c, bool reads);
+/* Returns 0, or the exit status if an option is set that requires --kinesis. */
+int bench_refuse_kinesis_options(struct cli *c);
 
 /* ---- bench_cost.c ---- */
 

@@ -42,12 +42,19 @@ static int options_read(struct kinesis_bench *k, struct cli *c)
         return cli_usage(c, "with --kinesis, set the concurrency with --connections and --batch "
                             "instead of --producers and --depth");
     }
-    int status = bench_options(&k->b, c, &(struct bench_defaults){.test = "put", .records = 200000, .depth = 1});
-    uint64_t fit = max_u64(1, min_u64(KINESIS_RECORDS_MAX, BODY_DEFAULT / (k->b.record_size + BENCH_KEY)));
-    if (status != 0 || !cli_number(c, "connections", 1, 1, BENCH_CLIENTS_MAX, &k->n_connections) || !cli_number(c, "batch", fit, 1, KINESIS_RECORDS_MAX, &k->batch)) {
+    if (k->reads && (cli_value(c, "consumers") != NULL || cli_flag(c, "fan-out") ||
+                     cli_value(c, "rate") != NULL)) {
+        return cli_usage(c, "--consumers, --fan-out and --rate cannot be used with --kinesis");
+    }
+    const struct bench_defaults defaults = {k->reads ? "read" : "put", 200000, 1};
+    int status = bench_options(&k->b, c, &defaults);
+    uint64_t most = k->reads ? KINESIS_GET_RECORDS_MAX : KINESIS_RECORDS_MAX;
+    uint64_t fit = max_u64(1, min_u64(most, BODY_DEFAULT / (k->b.record_size + BENCH_KEY)));
+    if (status != 0 || !cli_number(c, "connections", 1, 1, BENCH_CLIENTS_MAX, &k->n_connections) ||
+        !cli_number(c, "batch", k->reads ? most : fit, 1, most, &k->batch)) {
         return CLI_USAGE;
     }
-    if (k->batch * (k->b.record_size + BENCH_KEY) > BODY_MAX) {
+    if (!k->reads && k->batch * (k->b.record_size + BENCH_KEY) > BODY_MAX) {
         return cli_usage(c,
                          "--batch: %llu records of %llu bytes plus their keys exceed the request "
                          "limit of 10 MiB",
@@ -77,8 +84,7 @@ static int tls_set_up(struct kinesis_bench *k, struct cli *c)
 
 /* ---- the stream ------------------------------------------------------------------------------------------------------------------- */
 
-/* What a call failed with. */
-static int call_failed(const struct kinesis_bench *k, const char *operation, unsigned status)
+int kinesis_call_failed(const struct kinesis_bench *k, const char *operation, unsigned status)
 {
     const struct kinesis_connection *c = &k->connections[0];
     if (status == 0) {
@@ -103,7 +109,7 @@ static int stream_describe(struct kinesis_bench *k, bool *active)
         }
     }
     if (status != 200) {
-        return call_failed(k, "DescribeStreamSummary", status);
+        return kinesis_call_failed(k, "DescribeStreamSummary", status);
     }
     json_t *all = json_loadb(c->answer, c->answer_n, 0, NULL);
     const json_t *summary = json_object_get(all, "StreamDescriptionSummary");
@@ -119,11 +125,14 @@ static int stream_make(struct kinesis_bench *k, struct cli *c)
     bool active = false;
     uint64_t shards = k->b.shards;
     int status = stream_describe(k, &active);
+    if (status == CLI_UNKNOWN && k->reads) {
+        return kinesis_call_failed(k, "DescribeStreamSummary", 400);
+    }
     if (status == CLI_UNKNOWN) {
         char body[256];
         snprintf(body, sizeof body, "{\"StreamName\":\"%s\",\"ShardCount\":%llu}", k->b.stream, (unsigned long long)shards);
         unsigned code = kinesis_call(k, "CreateStream", body);
-        status = code == 200 ? 0 : call_failed(k, "CreateStream", code);
+        status = code == 200 ? 0 : kinesis_call_failed(k, "CreateStream", code);
     } else if (status == 0) {
         status = bench_shards_check(&k->b, shards, k->b.shards);
     }
@@ -157,6 +166,7 @@ static int run(struct kinesis_bench *k, struct cli *c)
     bench_begin(b);
     status = kinesis_load_open(k);
     status = status == 0 ? stream_make(k, c) : status;
+    status = status == 0 && k->reads ? kinesis_read_list_shards(k) : status;
     if (status != 0) {
         return status;
     }
@@ -172,16 +182,30 @@ static int run(struct kinesis_bench *k, struct cli *c)
         kinesis_load_run(k, b->load.seconds != 0 && cli_value(c, "records") == NULL ? UINT64_MAX : b->records);
         bench_spent(b, &b->after);
         b->start_ns = b->load.start_ns;
-        b->counted = b->load.acked;
-        b->counted_bytes = b->load.acked * b->record_size;
-        *b->latency = *b->load.latency;
+        if (!k->reads) {
+            b->counted = b->load.acked;
+            b->counted_bytes = b->load.acked * b->record_size;
+            *b->latency = *b->load.latency;
+        }
     }
     return 0;
 }
 
-int bench_kinesis(struct cli *c)
+int bench_refuse_kinesis_options(struct cli *c)
+{
+    static const char *const only[] = {"cbor", "connections", "batch", "ca"};
+    for (size_t i = 0; i < ARRAY_LEN(only); i++) {
+        if (cli_value(c, only[i]) != NULL) {
+            return cli_usage(c, "--%s requires --kinesis", only[i]);
+        }
+    }
+    return 0;
+}
+
+int bench_kinesis(struct cli *c, bool reads)
 {
     struct kinesis_bench *k = xcalloc(1, sizeof *k);
+    k->reads = reads;
     int status = options_read(k, c);
     status = status == 0 ? run(k, c) : status;
     if (k->connections != NULL) {

@@ -10,10 +10,8 @@
 
 enum {
     ANSWER_MS = 30000,    /* a request without an answer for so long is given up */
-    THROTTLED_MS = 30000, /* so long are throttled records put again */
     RECONNECT_MS = 100, GIVE_UP_MS = 3000,
     PAUSE_MS = 50, PAUSE_MAX_MS = 1000,
-    ENTRIES_BYTES = 64 << 20,
     PACER_NS = 200000
 };
 
@@ -68,51 +66,38 @@ static void all_failed(struct kinesis_connection *c, uint64_t *count, const char
 
 /* ---- sending -------------------------------------------------------------------------------------------------------------------- */
 
-/* The body's pieces: neighbours among the entries are one piece. Returns their number. */
-static unsigned body_make(struct kinesis_connection *c, struct iovec *iov)
+static void send_request(struct kinesis_connection *c, const char *operation, bool cbor,
+                         const void *body, size_t n)
 {
-    struct kinesis_bench *k = c->k;
-    iov[0] = (struct iovec){c->prefix, kinesis_prefix_write(k->cbor, k->b.stream, c->n, c->prefix)};
-    unsigned n = 1;
-    for (unsigned i = 0; i < c->n; i++) {
-        if (i > 0 && c->entries[i] == c->entries[i - 1] + 1) {
-            iov[n - 1].iov_len += k->entry_size;
-        } else {
-            iov[n++] = (struct iovec){k->entries + (size_t)c->entries[i] * k->entry_size, k->entry_size};
-        }
-    }
-    return kinesis_body_end(k->cbor, iov, n);
-}
-
-static void send_request(struct kinesis_connection *c, const char *operation, bool cbor, unsigned n_iov, const uint8_t sha256[KINESIS_SHA256])
-{
-    size_t body = 0;
-    for (unsigned i = 1; i < n_iov; i++) {
-        body += c->iov[i].iov_len;
-    }
-    size_t head = kinesis_head(&c->place->signer, operation, cbor, env_wall_ms(c->k->b.cli->env), sha256, body, c->head);
+    uint8_t sha256[KINESIS_SHA256];
+    c->iov[1] = (struct iovec){(void *)(uintptr_t)body, n};
+    kinesis_hash(&c->iov[1], 1, sha256);
+    size_t head = kinesis_head(&c->place->signer, operation, cbor, env_wall_ms(c->k->b.cli->env),
+                               sha256, n, c->head);
     c->iov[0] = (struct iovec){c->head, head};
     c->state = KINESIS_WAITING;
     env_timer_start_ms(&c->timer, ANSWER_MS);
-    http_client_send(&c->http, c->iov, n_iov);
+    http_client_send(&c->http, c->iov, 2);
 }
 
+void kinesis_send(struct kinesis_connection *c, const char *operation, size_t n)
+{
+    send_request(c, operation, c->k->cbor, c->body, n);
+}
+
+/* Encodes and hashes every request, as an application must. */
 static void send_records(struct kinesis_connection *c)
 {
     struct kinesis_bench *k = c->k;
-    unsigned n = body_make(c, c->iov + 1), slot = c->entries[0] / (unsigned)k->batch;
-    uint8_t other[KINESIS_SHA256], *sha256 = other;
-    /* A full slot has the same body each time, so its hash, the dearest part of a request, is the same. */
-    bool full = c->n == k->batch && c->entries[0] % k->batch == 0 && c->entries[c->n - 1] - c->entries[0] == c->n - 1;
-    if (full) {
-        sha256 = k->slots[slot].sha256;
-    }
-    if (!full || !k->slots[slot].known) {
-        kinesis_hash(c->iov + 1, n, sha256);
-        k->slots[slot].known = k->slots[slot].known || full;
+    size_t n = kinesis_prefix_write(k->cbor, k->b.stream, c->n, c->body);
+    for (unsigned i = 0; i < c->n; i++, n += k->entry_size) {
+        char key[BENCH_KEY];
+        bench_load_key(&k->b, c->entries[i], key);
+        kinesis_entry_write(k->cbor, key, sizeof key, bench_load_data(&k->b, c->entries[i]),
+                            k->b.record_size, c->body + n);
     }
     k->requests++;
-    send_request(c, "PutRecords", k->cbor, n + 1, sha256);
+    kinesis_send(c, "PutRecords", kinesis_body_end(k->cbor, c->body, n));
 }
 
 /* Takes what is due and sends it. */
@@ -124,6 +109,10 @@ static void next_request(struct kinesis_connection *c)
     if (!k->running || k->b.done) {
         return;
     }
+    if (k->reads) {
+        kinesis_read_send(c);
+        return;
+    }
     uint64_t now = env_clock_ns(k->b.cli->env), due = bench_load_due(l, now);
     if (l->sent == l->records && l->completed == l->records) { /* the time was over while nothing was under way */
         bench_stop(&k->b);
@@ -132,14 +121,10 @@ static void next_request(struct kinesis_connection *c)
     if (n == 0) {
         return;
     }
-    if (k->at + n > k->n_slots * k->batch) {
-        k->at = 0;
-    }
     for (unsigned i = 0; i < n; i++) {
-        c->entries[i] = k->at++;
+        c->entries[i] = k->next_record++;
         c->intended_ns[i] = bench_load_intended(l, l->sent++, now);
     }
-    k->at += n == k->batch ? 0 : (unsigned)((k->batch - k->at % k->batch) % k->batch); /* the next one begins at a slot again */
     c->n = n;
     c->tries = 0;
     c->taken_ns = now;
@@ -163,19 +148,24 @@ static void pace(struct env_timer *t)
 
 /* ---- answers ---------------------------------------------------------------------------------------------------------------------- */
 
+static void back_off(struct kinesis_connection *c)
+{
+    uint64_t most = backoff_delay(PAUSE_MS, PAUSE_MAX_MS, c->tries++);
+    env_timer_start_ms(&c->timer, 1 + env_random_below(c->k->b.cli->env, most));
+    c->state = KINESIS_PAUSED;
+}
+
 /* Throttled records are put again after a pause, for a while. */
 static void pause_or_give_up(struct kinesis_connection *c, const char *why)
 {
     struct kinesis_bench *k = c->k;
     uint64_t now = env_clock_ns(k->b.cli->env);
     k->throttled += c->n;
-    if (now - c->taken_ns > THROTTLED_MS * 1000000ull) {
+    if (now - c->taken_ns > KINESIS_THROTTLED_MS * 1000000ull) {
         all_failed(c, &k->rejected, why, "for too long");
         return;
     }
-    uint64_t most = backoff_delay(PAUSE_MS, PAUSE_MAX_MS, c->tries++);
-    env_timer_start_ms(&c->timer, 1 + env_random_below(k->b.cli->env, most));
-    c->state = KINESIS_PAUSED;
+    back_off(c);
 }
 
 static void records_answered(struct kinesis_connection *c, const struct http_answer *a)
@@ -218,7 +208,11 @@ static void on_answer(struct http_client *h, const struct http_answer *a)
         env_stop(c->k->b.cli->env);
         return;
     }
-    records_answered(c, a);
+    if (!c->k->reads) {
+        records_answered(c, a);
+    } else if (!kinesis_read_receive(c, a)) {
+        back_off(c);
+    }
     if (c->state == KINESIS_IDLE && !a->last) {
         next_request(c);
     }
@@ -238,7 +232,7 @@ static void given_up(struct kinesis_connection *c)
     k->n_given_up++;
     if (c->calling) {
         env_stop(k->b.cli->env);
-    } else if (!k->running || k->n_given_up == k->n_connections) {
+    } else if (!k->running || k->reads || k->n_given_up == k->n_connections) {
         bench_errors(&k->b, 1, k->trouble);
         bench_stop(&k->b);
     }
@@ -268,6 +262,9 @@ static void on_gone(struct http_client *h, const char *why)
     down(c, why);
     if (waited && c->n > 0) {
         all_failed(c, &k->unknown, "a connection closed before the response", k->trouble);
+    } else if (waited && k->reads && k->running) {
+        bench_errors(&k->b, 1, k->trouble);
+        bench_stop(&k->b);
     }
     if (k->b.load.closing || c->calling) {
         env_stop(k->b.cli->env);
@@ -310,6 +307,8 @@ static void timer(struct env_timer *t)
     }
     if (c->state == KINESIS_DOWN) {
         connect_again(c);
+    } else if (c->state == KINESIS_PAUSED && c->k->reads) {
+        kinesis_read_send(c);
     } else if (c->state == KINESIS_PAUSED) {
         send_records(c);
     } else if (c->state == KINESIS_WAITING) {
@@ -317,27 +316,18 @@ static void timer(struct env_timer *t)
     }
 }
 
-static void entries_write(struct kinesis_bench *k)
-{
-    k->entry_size = kinesis_entry_size(k->cbor, BENCH_KEY, k->b.record_size);
-    k->n_slots = (unsigned)min_u64(KINESIS_SLOTS_MAX, max_u64(2, ENTRIES_BYTES / (k->entry_size * k->batch)));
-    k->entries = xmalloc(k->n_slots * k->batch * k->entry_size + 1);
-    bench_load_pool(&k->b);
-    for (unsigned i = 0; i < k->n_slots * k->batch; i++) {
-        char key[BENCH_KEY];
-        bench_load_key(&k->b, i, key);
-        kinesis_entry_write(k->cbor, key, sizeof key, bench_load_data(&k->b, i), k->b.record_size, k->entries + i * k->entry_size);
-    }
-}
-
 int kinesis_load_open(struct kinesis_bench *k)
 {
-    entries_write(k);
+    k->entry_size = kinesis_entry_size(k->cbor, BENCH_KEY, k->b.record_size);
+    size_t body_max = KINESIS_PREFIX_MAX +
+                      (k->reads ? KINESIS_ITERATOR_MAX : k->batch * k->entry_size);
+    bench_load_pool(&k->b);
     env_timer_init(k->b.cli->env, &k->b.load.pacer, pace);
     k->connections = xcalloc(k->n_connections, sizeof *k->connections);
     for (unsigned i = 0; i < k->n_connections; i++) {
         struct kinesis_connection *c = &k->connections[i];
         c->k = k;
+        c->body = xmalloc(body_max);
         c->place = &k->places[i % k->n_places];
         c->http.ops = &http_ops;
         c->http.user = c;
@@ -381,11 +371,12 @@ void kinesis_load_close(struct kinesis_bench *k)
         env_timer_close(&c->timer);
         http_client_deinit(&c->http);
         free(c->answer);
+        free(c->body);
     }
     free(k->connections);
     k->connections = NULL;
-    free(k->entries);
-    k->entries = NULL;
+    json_decref(k->shards);
+    out_free(&k->scratch);
 }
 
 /* ---- calls ------------------------------------------------------------------------------------------------------------------------ */
@@ -401,10 +392,7 @@ unsigned kinesis_call(struct kinesis_bench *k, const char *operation, const char
         env_uv_run(k->b.cli->env);
     }
     if (c->state == KINESIS_IDLE) {
-        c->iov[1] = (struct iovec){(char *)(uintptr_t)body, strlen(body)};
-        uint8_t sha256[KINESIS_SHA256];
-        kinesis_hash(&c->iov[1], 1, sha256);
-        send_request(c, operation, false, 2, sha256);
+        send_request(c, operation, false, body, strlen(body));
         while (c->state == KINESIS_WAITING) {
             env_uv_run(k->b.cli->env);
         }

@@ -25,13 +25,10 @@ static int run_load(struct cli *c, const struct bench_defaults *d)
 static int put(struct cli *c)
 {
     if (cli_value(c, "kinesis") != NULL) {
-        return bench_kinesis(c);
+        return bench_kinesis(c, false);
     }
-    static const char *const only[] = {"cbor", "connections", "batch", "ca"};
-    for (size_t i = 0; i < ARRAY_LEN(only); i++) {
-        if (cli_value(c, only[i]) != NULL) {
-            return cli_usage(c, "--%s requires --kinesis", only[i]);
-        }
+    if (bench_refuse_kinesis_options(c) != 0) {
+        return CLI_USAGE;
     }
     return run_load(c, &(struct bench_defaults){.test = "put", .records = 200000, .depth = 4096});
 }
@@ -51,15 +48,7 @@ const struct cli_command cli_bench_put = {
     "Measure write throughput. The last line of output is JSON.",
     {BENCH_OPTIONS_COMMON("200000", "4096"),
      BENCH_OPTIONS_LOAD,
-     {"kinesis", "URL,...", "write with PutRecords to the Kinesis endpoints at these URLs"},
-     {"cbor", NULL, "with --kinesis: use CBOR instead of JSON"},
-     {"connections", "N",
-      "with --kinesis: number of connections, each with one request at a time (default 1)"},
-     {"batch", "N",
-      "with --kinesis: records per request (default 500, or fewer if they exceed 5 MiB)"},
-     {"ca", "FILE",
-      "with --kinesis: PEM file of trusted CA certificates (default: $AWS_CA_BUNDLE, or the system "
-      "trust store)"}},
+     BENCH_OPTIONS_KINESIS("write with PutRecords to", "500, or fewer if they exceed 5 MiB")},
     put};
 const struct cli_command cli_bench_latency = {
     "bench",

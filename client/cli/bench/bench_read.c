@@ -81,6 +81,12 @@ static int read_all(struct read_bench *rb)
 
 static int read_bench(struct cli *c)
 {
+    if (cli_value(c, "kinesis") != NULL) {
+        return bench_kinesis(c, true);
+    }
+    if (bench_refuse_kinesis_options(c) != 0) {
+        return CLI_USAGE;
+    }
     struct read_bench rb = {0};
     struct bench *b = &rb.b;
     uint64_t have;
@@ -118,5 +124,6 @@ const struct cli_command cli_bench_read = {
      BENCH_OPTIONS_CONSUMERS,
      {"rate", "N",
       "records per second to write during the read (default 0: none). ack_p50_ms and ack_p99_ms "
-      "are the acknowledgement latencies of these writes"}},
+      "are the acknowledgement latencies of these writes"},
+     BENCH_OPTIONS_KINESIS("write nothing, and read with GetRecords from", "10000")},
     read_bench};

@@ -59,23 +59,12 @@ static void test_long_credentials_are_refused(void **state)
 
 /* ---- bodies ---- */
 
-/* Three records of which the first and the last are put. */
 static size_t body(bool cbor, uint8_t out[1000])
 {
-    size_t size = kinesis_entry_size(cbor, 2, 4), n = 0;
-    uint8_t *entries = malloc(3 * size), prefix[KINESIS_PREFIX_MAX];
-    static const char *const data[] = {"abcd", "\xff\xfe\xfd\xfc", "\x00\x01\x02\x03"}, *const keys[] = {"k1", "k2", "k3"};
-    for (size_t i = 0; i < 3; i++) {
-        kinesis_entry_write(cbor, keys[i], 2, data[i], 4, entries + i * size);
-    }
-    struct iovec iov[4] = {{prefix, kinesis_prefix_write(cbor, "st", 2, prefix)}, {entries, size}, {entries + 2 * size, size}};
-    unsigned pieces = kinesis_body_end(cbor, iov, 3);
-    for (unsigned i = 0; i < pieces; i++) {
-        memcpy(out + n, iov[i].iov_base, iov[i].iov_len);
-        n += iov[i].iov_len;
-    }
-    free(entries);
-    return n;
+    size_t size = kinesis_entry_size(cbor, 2, 4), n = kinesis_prefix_write(cbor, "st", 2, out);
+    kinesis_entry_write(cbor, "k1", 2, "abcd", 4, out + n);
+    kinesis_entry_write(cbor, "k3", 2, "\x00\x01\x02\x03", 4, out + n + size);
+    return kinesis_body_end(cbor, out, n + 2 * size);
 }
 
 static void test_bodies(void **state)
@@ -205,11 +194,55 @@ static void test_errors(void **state)
     }
 }
 
+static void collect_record(void *user, const uint8_t *data, size_t n)
+{
+    char *seen = user;
+    snprintf(seen + strlen(seen), 100 - strlen(seen), "%.*s;", (int)n, (const char *)data);
+}
+
+static void test_pages(void **state)
+{
+    (void)state;
+    static const struct {
+        const char *body, *records /* NULL: malformed */, *iterator;
+        bool caught_up;
+    } cases[] = {
+        {"{\"ShardIterator\":\"i\"}", "", "i", false},
+        {"{\"Records\":[],\"NextShardIterator\":null,\"MillisBehindLatest\":0}", "", "", true},
+        {"{\"Records\":[{\"Data\": \"YWJjZA==\",\"x\":[0]},{\"Data\":\"\"},"
+         "{\"Data\":\"YWJjPz8\\/YQ\\u003d=\"}],\"MillisBehindLatest\":10}",
+         "abcd;;abc???a;", "", false},
+        {"\xa2gRecords\x81\xa1\144DataBabqNextShardIteratoraj", "ab;", "j", false},
+        {"\xa1gRecords\x81\xa1\144Databab", NULL, "", false},
+        {"{\"Records\":[{\"Data\":\"YWJjZA=\"}]}", NULL, "", false},
+        {"{\"Records\":[{\"Data\":\"YW*j\"}]}", NULL, "", false},
+        {"{\"Records\":[{\"Data\":1}]}", NULL, "", false},
+        {"{\"Records\":[{}]}", NULL, "", false},
+    };
+    struct out_buffer scratch = {0};
+    for (size_t i = 0; i < ARRAY_LEN(cases); i++) {
+        for (size_t n = 0, whole = strlen(cases[i].body); n <= whole; n++) {
+            char seen[100] = "";
+            struct kinesis_page page = {
+                .on_record = collect_record, .user = seen, .scratch = &scratch};
+            bool valid = kinesis_page_read(cases[i].body[0] != '{', cases[i].body, n, &page);
+            assert_int_equal(valid, n == whole && cases[i].records != NULL);
+            if (valid) {
+                assert_string_equal(seen, cases[i].records);
+                assert_string_equal(page.iterator, cases[i].iterator);
+                assert_int_equal(page.caught_up, cases[i].caught_up);
+            }
+        }
+    }
+    out_free(&scratch);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_a_head_is_signed_as_botocore_signs_it), cmocka_unit_test(test_long_credentials_are_refused), cmocka_unit_test(test_bodies),
         cmocka_unit_test(test_answers), cmocka_unit_test(test_answers_that_are_none), cmocka_unit_test(test_errors),
+        cmocka_unit_test(test_pages),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
