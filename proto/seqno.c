@@ -12,8 +12,7 @@ enum { POS_SHARD = 4, POS_TIME = 36, POS_ZERO = 72, POS_OFFSET = 80, POS_NIBBLE 
 enum { BITS_36 = 36, DIGITS_MAX = 56 };
 #define SECONDS_LIMIT (1ULL << BITS_36)
 #define LAYOUT_VERSION 2
-#define CHUNK_DIGITS 19
-#define CHUNK 10000000000000000000ULL /* 10^19, the largest power of ten in a word */
+enum { CHUNK = 100000000, CHUNK_DIGITS = 8, CHUNKS = DIGITS_MAX / CHUNK_DIGITS, LIMBS = 6 };
 
 static void put_bits(struct wide *w, unsigned pos, uint64_t value)
 {
@@ -36,6 +35,27 @@ static uint64_t get_bits(const struct wide *w, unsigned pos, unsigned bits)
     return bits == 64 ? value : value & ((1ULL << bits) - 1);
 }
 
+/* Row i is 2^(32 i) in base CHUNK, lowest digit first. */
+static const uint32_t limb_weights[LIMBS][CHUNKS] = {
+    {1},
+    {94967296, 42},
+    {9551616, 67440737, 1844},
+    {43950336, 43375935, 16251426, 79228},
+    {68211456, 46074317, 46346337, 66920938, 3402823},
+    {32542976, 30196559, 83271628, 18203684, 73309029, 46150163, 1},
+};
+
+/* Writes v < CHUNK as eight digits. Each step divides all fields of the word at once, by 100 and
+ * then by 10, with reciprocals that are exact for fields below 10,000 and 100. */
+static void write_chunk(char *out, uint64_t v)
+{
+    uint64_t fours = v / 10000 | v % 10000 << 32;
+    uint64_t hundreds = fours * 10486 >> 20 & 0x0000007f0000007f;
+    uint64_t twos = hundreds | (fours - 100 * hundreds) << 16;
+    uint64_t tens = twos * 103 >> 10 & 0x000f000f000f000f;
+    put_u64(out, tens | (twos - 10 * tens) << 8 | 0x3030303030303030);
+}
+
 void seqno_format(const struct seqno *s, char text[SEQNO_TEXT_MAX])
 {
     sluice_assert(s->shard_created_s < SECONDS_LIMIT);
@@ -50,30 +70,17 @@ void seqno_format(const struct seqno *s, char text[SEQNO_TEXT_MAX])
     put_bits(&w, POS_CREATED, s->shard_created_s);
     put_bits(&w, POS_VERSION, LAYOUT_VERSION);
 
-    /* Nineteen digits per division. The number lies between 2^185 and 3 * 2^184: it always has 56 digits. */
-    uint64_t chunk[3];
-    for (int i = 0; i < 3; i++) {
-        uint64_t rest = 0;
-        for (int k = 2; k >= 0; k--) {
-            unsigned __int128 value = (unsigned __int128)rest << 64 | w.word[k];
-            w.word[k] = (uint64_t)(value / CHUNK);
-            rest = (uint64_t)(value % CHUNK);
+    /* The number is between 2^185 and 3 * 2^184, so it has 56 digits. A sum is below 2^62. */
+    uint64_t sum = 0;
+#pragma GCC unroll 7
+    for (int k = 0; k < CHUNKS; k++, sum /= CHUNK) {
+#pragma GCC unroll 6
+        for (int i = 0; i < LIMBS; i++) {
+            sum += (w.word[i / 2] >> i % 2 * 32 & UINT32_MAX) * limb_weights[i][k];
         }
-        chunk[i] = rest;
+        write_chunk(text + (CHUNKS - 1 - k) * CHUNK_DIGITS, sum % CHUNK);
     }
-    char digits[3 * CHUNK_DIGITS];
-    for (int i = 0; i < 3; i++) {
-        for (int k = 0; k < CHUNK_DIGITS; k++) {
-            digits[3 * CHUNK_DIGITS - 1 - i * CHUNK_DIGITS - k] = (char)('0' + chunk[i] % 10);
-            chunk[i] /= 10;
-        }
-    }
-    size_t skip = 0;
-    while (digits[skip] == '0') {
-        skip++;
-    }
-    memcpy(text, digits + skip, sizeof(digits) - skip);
-    text[sizeof(digits) - skip] = '\0';
+    text[DIGITS_MAX] = '\0';
 }
 
 /* False if not a decimal integer below 2^192, or with a needless zero in front. */

@@ -11,7 +11,14 @@ enum { MESSAGE_MAX = 1024 };
 
 /* ---- shard ids ---------------------------------------------------------------------------------------------------------- */
 
-void aws_shard_id_format(char out[AWS_SHARD_ID_SIZE], uint32_t shard) { snprintf(out, AWS_SHARD_ID_SIZE, "shardId-%012u", shard); }
+void aws_shard_id_format(char out[AWS_SHARD_ID_SIZE], uint32_t shard)
+{
+    static const char zero[] = "shardId-000000000000";
+    memcpy(out, zero, sizeof zero);
+    for (char *digit = out + strlen(zero); shard > 0; shard /= 10) {
+        *--digit = (char)('0' + shard % 10);
+    }
+}
 
 /* All digits. False: none, another character, or more than `max`. */
 static bool decimal(struct aws_text t, uint64_t max, uint64_t *out)

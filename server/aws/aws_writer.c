@@ -8,6 +8,7 @@
 #include "proto/base.h"
 #include "proto/utf8.h"
 #include "proto/util/json_escape.h"
+#include "proto/util/json_scan.h"
 
 struct aws_writer_block {
     struct aws_writer_block *next;
@@ -119,7 +120,8 @@ static bool block_add(struct aws_writer *w)
     return true;
 }
 
-static void put(struct aws_writer *w, const void *p, size_t n)
+__attribute__((noinline)) static void put_across_blocks(struct aws_writer *w, const void *p,
+                                                        size_t n)
 {
     const char *from = p;
     while (n > 0 && (w->at < w->end || block_add(w))) {
@@ -134,7 +136,18 @@ static void put(struct aws_writer *w, const void *p, size_t n)
     }
 }
 
-static void put_byte(struct aws_writer *w, uint8_t c) { put(w, &c, 1); }
+static inline void put(struct aws_writer *w, const void *p, size_t n)
+{
+    if (n == 0 || n > (size_t)(w->end - w->at)) {
+        put_across_blocks(w, p, n);
+        return;
+    }
+    char *to = w->at;
+    w->at += n;
+    memcpy(to, p, n);
+}
+
+static inline void put_byte(struct aws_writer *w, uint8_t c) { put(w, &c, 1); }
 
 /* A CBOR head: major type and argument, in as few bytes as it takes; big-endian, as CBOR has it. */
 static void put_head(struct aws_writer *w, unsigned major, uint64_t v)
@@ -226,27 +239,32 @@ static void put_cbor_text(struct aws_writer *w, const char *p, size_t n, bool va
     }
 }
 
+static void put_text(struct aws_writer *w, const char *p, size_t n, bool known_valid)
+{
+    if (w->format != AWS_JSON) {
+        put_cbor_text(w, p, n, known_valid || utf8_valid(p, n));
+    } else if (json_is_plain(p, n)) {
+        put_byte(w, '"');
+        put(w, p, n);
+        put_byte(w, '"');
+    } else {
+        put_json_text(w, p, n, known_valid || utf8_valid(p, n));
+    }
+}
+
 void aws_write_text(struct aws_writer *w, const char *p, size_t n)
 {
     entry(w);
-    bool valid = utf8_valid(p, n);
-    if (w->format == AWS_JSON) {
-        put_json_text(w, p, n, valid);
-    } else {
-        put_cbor_text(w, p, n, valid);
-    }
+    put_text(w, p, n, false);
 }
 
 void aws_write_key(struct aws_writer *w, const char *key)
 {
     sluice_assert(!w->after_key && w->depth > 0);
     entry(w);
-    size_t n = strlen(key);
+    put_text(w, key, strlen(key), true);
     if (w->format == AWS_JSON) {
-        put_json_text(w, key, n, true);
         put_byte(w, ':');
-    } else {
-        put_cbor_text(w, key, n, true);
     }
     w->after_key = true;
 }
