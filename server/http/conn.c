@@ -161,7 +161,11 @@ static void write_iov(struct conn *c, const struct iovec *iov, unsigned n_iov, s
 static bool encrypt_part(struct conn *c)
 {
     struct out_batch *b = &c->flying;
-    char joint[4096]; /* small neighbours go into one record */
+    if (c->tls_at == b->n_iov) {
+        return true;
+    }
+    char joint[TLS_RECORD_BYTES]; /* small neighbours go into one record */
+    tls_output_expect(c->tls, min_u64(b->bytes, TLS_PART + 2 * TLS_RECORD_BYTES));
     while (c->tls_at < b->n_iov && tls_output_bytes(c->tls) < TLS_PART) {
         size_t n = 0;
         while (c->tls_at < b->n_iov && b->iov[c->tls_at].iov_len <= sizeof joint - n) {
@@ -175,7 +179,7 @@ static bool encrypt_part(struct conn *c)
             continue;
         }
         struct iovec *iov = &b->iov[c->tls_at];
-        size_t part = min_u64(iov->iov_len, TLS_PART);
+        size_t part = min_u64(iov->iov_len, 2 * TLS_RECORD_BYTES);
         if (tls_write(c->tls, iov->iov_base, part) != 0) {
             return false;
         }
@@ -308,12 +312,21 @@ static void on_eof(struct conn *c)
     }
 }
 
+/* Points *base at the free part of an HTTP/1 request's body. Returns its size, or 0 if the next
+ * bytes do not belong there. */
+static size_t body_buffer(struct conn *c, void **base)
+{
+    return c->state == CONN_OPEN && c->protocol == &h1_protocol ? h1_body_buffer(c, base) : 0;
+}
+
 static void tls_input(struct conn *c, const uint8_t *p, size_t n)
 {
     struct http_server *s = c->server;
     tls_give(c->tls, p, n);
     for (;;) {
-        ssize_t got = tls_read(c->tls, s->clear, sizeof s->clear);
+        void *to = s->clear;
+        size_t room = c->close_after || !tls_pending(c->tls) ? 0 : body_buffer(c, &to);
+        ssize_t got = tls_read(c->tls, to, room > 0 ? room : sizeof s->clear);
         if (!c->handshaken && tls_ready(c->tls)) {
             c->handshaken = true;
             c->state = CONN_PREFACE;
@@ -322,7 +335,7 @@ static void tls_input(struct conn *c, const uint8_t *p, size_t n)
             }
         }
         if (got > 0) {
-            conn_input(c, s->clear, (size_t)got);
+            conn_input(c, to, (size_t)got);
             if (c->state == CONN_CLOSING) {
                 return;
             }
@@ -355,11 +368,9 @@ static void tls_input(struct conn *c, const uint8_t *p, size_t n)
 static size_t on_buffer(struct env_conn *io, void **base)
 {
     struct conn *c = io->user;
-    if (c->tls == NULL && c->state == CONN_OPEN && c->protocol == &h1_protocol) {
-        size_t room = h1_body_buffer(c, base);
-        if (room > 0) {
-            return room;
-        }
+    size_t room = c->tls == NULL ? body_buffer(c, base) : 0;
+    if (room > 0) {
+        return room;
     }
     *base = c->server->scratch;
     return sizeof c->server->scratch;
