@@ -154,17 +154,25 @@ static void written(struct env_write *w)
     tell_if_whole(h);
 }
 
-static void take(struct http_client *h, const void *data, size_t n)
+/* Once the body's length is known, the buffer grows to hold all of it. */
+static size_t on_buffer(struct env_conn *conn, void **base)
+{
+    struct http_client *h = conn->user;
+    size_t needed = (h->head_n > 0 ? h->head_n + h->body_n : h->in_n) + TLS_RECORD_BYTES;
+    if (needed > h->in_cap) {
+        h->in_cap = max_u64(h->in_cap * 2, needed);
+        h->in = xrealloc(h->in, h->in_cap);
+    }
+    *base = h->in + h->in_n;
+    return h->in_cap - h->in_n - 1;
+}
+
+static void take(struct http_client *h, size_t n)
 {
     if (!h->asked) {
         http_client_close(h, "the server sent an unsolicited response");
         return;
     }
-    if (h->in_n + n + 1 > h->in_cap) {
-        h->in_cap = max_u64(h->in_cap * 2, h->in_n + n + 1);
-        h->in = xrealloc(h->in, h->in_cap);
-    }
-    memcpy(h->in + h->in_n, data, n);
     h->in_n += n;
     h->in[h->in_n] = '\0';
     if (h->head_n == 0) {
@@ -200,8 +208,9 @@ static void broken(struct http_client *h, int status)
 static void on_read(struct env_conn *conn, void *data, ssize_t n)
 {
     struct http_client *h = conn->user;
+    (void)data;
     if (n > 0) {
-        take(h, data, (size_t)n);
+        take(h, (size_t)n);
         return;
     }
     h->last = true;
@@ -237,7 +246,8 @@ static void on_closed(struct env_conn *conn)
     h->ops->gone(h, h->why);
 }
 
-static const struct env_conn_ops conn_ops = {.connected = on_connected, .read = on_read, .closed = on_closed};
+static const struct env_conn_ops conn_ops = {
+    .connected = on_connected, .buffer = on_buffer, .read = on_read, .closed = on_closed};
 
 int http_client_open(struct http_client *h, struct env *env, const struct http_url *url, struct tls_context *tls)
 {

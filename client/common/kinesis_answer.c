@@ -266,18 +266,27 @@ bool kinesis_outcomes_read(bool cbor, const void *p, size_t n, size_t expected, 
 /* Reads a binary value into r->text. Returns false if the next value is not one. */
 static bool read_blob(struct reader *r, struct out_buffer *scratch)
 {
-    enum token t = next(r);
-    if (r->cbor || t != T_TEXT) {
-        return t == T_BYTES;
+    if (r->cbor) {
+        return next(r) == T_BYTES;
     }
-    const char *encoded = r->text;
-    size_t n = r->text_n, bad_at;
-    uint8_t *out = out_reserve(scratch, n + 1);
+    json_blanks(r);
+    if (r->p == r->end || *r->p != '"') {
+        return false;
+    }
+    /* Decoding finds the end of the string, except for padding and escapes. */
+    const char *p = (const char *)r->p + 1, *end = (const char *)r->end;
+    uint8_t *out = out_reserve(scratch, (size_t)(end - p) + 1);
+    size_t taken = base64_decode_run(out, p, (size_t)(end - p)), n, rest_n, bad_at;
+    uint8_t *rest = out + taken / 4 * 3;
+    p = json_read_string(p + taken, end, (char *)rest, &n);
+    if (p == NULL || base64_decode(rest, (const char *)rest, n, &rest_n, &bad_at) != BASE64_OK) {
+        return false;
+    }
+    r->p = (const uint8_t *)p;
+    r->levels[r->depth].value = false;
     r->text = (const char *)out;
-    /* The second attempt is for servers that escape slashes. */
-    return base64_decode(out, encoded, n, &r->text_n, &bad_at) == BASE64_OK ||
-           (json_read_string(encoded, (const char *)r->end, (char *)out, &n) != NULL &&
-            base64_decode(out, r->text, n, &r->text_n, &bad_at) == BASE64_OK);
+    r->text_n = (size_t)(rest - out) + rest_n;
+    return true;
 }
 
 static bool read_page_record_member(struct reader *r, void *user)
