@@ -256,7 +256,7 @@ struct http_server {
     void *done_arg;
     struct nghttp2_session_callbacks *h2_callbacks;
     struct nghttp2_option *h2_options;
-    uint8_t scratch[64 * 1024]; /* what sockets are read into, and where TLS is decrypted to: never across turns */
+    uint8_t scratch[256 * 1024]; /* what sockets are read into, and where TLS is decrypted to: never across turns */
     uint8_t clear[32 * 1024];
     struct fair_pool users;     /* connections that have a user */
 };
