@@ -7,6 +7,9 @@ if(NOT SLUICE_ASAN AND NOT SLUICE_TSAN)
         add_executable(sluice-budget-features features.c)
         target_link_libraries(sluice-budget-features PRIVATE sluice_server sluice_client
             sluice_env_sim PkgConfig::CMOCKA PkgConfig::ZSTD)
-        add_dependencies(sluice-budget sluice-budget-features)
+        add_executable(sluice-budget-tls tls.c ../../client/cli/http.c)
+        target_link_libraries(sluice-budget-tls PRIVATE sluice_server sluice_common
+            sluice_env_sim PkgConfig::CMOCKA PkgConfig::ZSTD)
+        add_dependencies(sluice-budget sluice-budget-features sluice-budget-tls)
     endif()
 endif()

@@ -51,6 +51,10 @@ count() {
     local role=$1 host=$2 program=$build/sluice-budget
     [ "$role" != nodes ] || program+=-features
     shift 2
+    if [ "$role" = both ]; then # SHA-256 is left out: it would hide every other change to a put
+        program+=-tls
+        set -- --toggle-collect=aws_sha256 --toggle-collect=kinesis_hash "$@"
+    fi
     valgrind --quiet --tool=callgrind --instr-atstart=no --compress-strings=no --compress-pos=no "$@" \
         --callgrind-out-file="$work/$role" "$program" "$host" >"$work/$role.phases" 2>"$work/$role.err" ||
         { echo "FAIL: sluice-budget for $role:"; tail -n 5 "$work/$role.err"; exit 1; }
@@ -62,6 +66,7 @@ for role in leader follower producer reader; do
 done >"$work/runs"
 echo "apply none --toggle-collect=sink_apply" >>"$work/runs"
 echo "nodes none --collect-atstart=no" >>"$work/runs"
+echo "both none --collect-atstart=yes" >>"$work/runs"
 echo "all none --collect-atstart=yes" >>"$work/runs"
 while read -r role host option; do
     while [ "$(jobs -rp | wc -l)" -ge "${SLUICE_JOBS:-2}" ]; do
@@ -119,6 +124,10 @@ follow-alone reader
 follow-alone all
 follow-1k leader
 follow-1k reader
+kinesis-put both
+kinesis-get both
+kinesis-get-cbor both
+read-tls both
 read-disk leader
 read-disk reader
 read-disk all

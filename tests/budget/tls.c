@@ -1,0 +1,179 @@
+/* sluice-budget-tls: the Kinesis API and a native read on three simulated nodes with TLS,
+ * authentication and encryption at rest, for callgrind. The nodes and the client all count. Like
+ * sluice-budget, it dumps each phase and prints "phase NAME RECORDS". */
+#include "tests/unit/server/kafka/kafka_secure_fixture.h"
+
+#include <valgrind/callgrind.h>
+
+#include "client/cli/http.h"
+#include "client/common/kinesis_answer.h"
+#include "client/common/kinesis_request.h"
+#include "client/sluice.h"
+
+enum { RECORD_BYTES = 1024, KEY_BYTES = 16, TIMEOUT_MS = 60000 };
+
+static struct http_client http;
+static struct kinesis_signer signer;
+static struct http_answer response;
+static uint8_t body[1 << 20];
+static bool done;
+static size_t records; /* stored or read in this phase */
+
+static void await_done(void)
+{
+    for (unsigned ms = 0; !done; ms++) {
+        CHECK(ms < TIMEOUT_MS);
+        run_ms(world, 1);
+    }
+    done = false;
+}
+
+/* A phase without a name is a warm-up. */
+static void end_phase(const char *name)
+{
+    CHECK(records >= KINESIS_RECORDS_MAX);
+    if (name != NULL) {
+        CALLGRIND_DUMP_STATS_AT(name);
+        printf("phase %s %zu\n", name, records);
+    }
+    records = 0;
+}
+
+static void on_http_ready(struct http_client *h)
+{
+    (void)h;
+    done = true;
+}
+
+static void on_http_response(struct http_client *h, const struct http_answer *a)
+{
+    (void)h;
+    CHECK(a->status == 200);
+    response = *a; /* the connection receives nothing before the next request */
+    done = true;
+}
+
+static void call_kinesis(const char *operation, bool cbor, size_t n)
+{
+    char head[KINESIS_HEAD_MAX];
+    uint8_t hash[KINESIS_SHA256];
+    struct iovec iov[] = {{head, 0}, {body, n}};
+    kinesis_hash(&iov[1], 1, hash);
+    iov[0].iov_len = kinesis_head(&signer, operation, cbor, env_wall_ms(world->env), hash, n, head);
+    http_client_send(&http, iov, ARRAY_LEN(iov));
+    await_done();
+}
+
+static void count_stored(void *user, size_t index, const struct kinesis_outcome *outcome)
+{
+    (void)user;
+    (void)index;
+    CHECK(outcome->stored);
+    records++;
+}
+
+/* The data does not compress. */
+static void put_records(const char *phase)
+{
+    size_t n = kinesis_prefix_write(false, "s", KINESIS_RECORDS_MAX, body);
+    size_t entry_size = kinesis_entry_size(false, KEY_BYTES, RECORD_BYTES);
+    for (unsigned i = 0; i < KINESIS_RECORDS_MAX; i++, n += entry_size) {
+        char key[KEY_BYTES + 1], data[RECORD_BYTES];
+        snprintf(key, sizeof key, "%016u", i);
+        env_random(world->env, data, sizeof data);
+        kinesis_entry_write(false, key, KEY_BYTES, data, sizeof data, body + n);
+    }
+    call_kinesis("PutRecords", false, kinesis_body_end(false, body, n));
+    CHECK(kinesis_outcomes_read(false, response.body, response.n, KINESIS_RECORDS_MAX, count_stored,
+                                NULL));
+    end_phase(phase);
+}
+
+static void count_record(void *user, const uint8_t *data, size_t n)
+{
+    (void)user;
+    (void)data;
+    records += n == RECORD_BYTES;
+}
+
+static void get_records(const char *phase, bool cbor)
+{
+    static struct out_buffer scratch;
+    call_kinesis("GetShardIterator", cbor,
+                 kinesis_write_get_iterator(cbor, "s", "shardId-000000000000", body));
+    for (;;) {
+        struct kinesis_page page = {.on_record = count_record, .scratch = &scratch};
+        CHECK(kinesis_page_read(cbor, response.body, response.n, &page));
+        if (page.caught_up) {
+            break;
+        }
+        call_kinesis("GetRecords", cbor,
+                     kinesis_write_get_records(cbor, page.iterator, KINESIS_GET_RECORDS_MAX, body));
+    }
+    end_phase(phase);
+}
+
+static void count_batch(struct sluice_reader *r, const struct sluice_records *batch, void *user)
+{
+    (void)r;
+    (void)user;
+    records += batch->n;
+}
+
+static void on_read_end(struct sluice_reader *r, const struct sluice_read_end *end, void *user)
+{
+    (void)r;
+    (void)user;
+    CHECK(end->code == 0);
+    done = true;
+}
+
+static void read_native(const char *phase, struct sluice_client *client)
+{
+    const struct sluice_position from = {.kind = SLUICE_TRIM_HORIZON};
+    const struct sluice_reader_options options = {
+        .no_follow = true, .records = count_batch, .ended = on_read_end};
+    struct sluice_reader *reader;
+    CHECK(sluice_reader_open(client, "s", 0, &from, &options, &reader) == 0);
+    await_done();
+    sluice_reader_close(reader);
+    end_phase(phase);
+}
+
+static void tune_node(struct settings *s, unsigned node)
+{
+    secure_node(s, node);
+    snprintf(s->kinesis, sizeof s->kinesis, "n%u:4567", node + 1);
+    s->lanes = 1;
+    s->segment_first = s->segment_max = 16 << 20;
+}
+
+int main(void)
+{
+    static struct world w = {.seed = 1, .tune = tune_node};
+    static const struct http_client_ops ops = {.ready = on_http_ready, .answer = on_http_response};
+    open_cluster(&w);
+    const struct user user = create_user(ACCOUNT, "budget", ALL);
+    const struct http_url url = {.host = "n1", .port = 4567, .tls = true};
+    http.ops = &ops;
+    CHECK(kinesis_signer_init(&signer, user.id, user.secret, "us-east-1", "n1:4567"));
+    CHECK(http_client_open(&http, w.env, &url, client_tls) == 0);
+    await_done();
+    const struct sluice_client_options options = {.endpoints = "n1:4570",
+                                                  .in_order = true,
+                                                  .ca = "ca.pem",
+                                                  .access_key = user.id,
+                                                  .secret_key = user.secret};
+    struct sluice_client *client;
+    CHECK(sluice_client_open(w.env, &options, &client) == 0);
+    put_records(NULL);
+    get_records(NULL, false);
+    read_native(NULL, client);
+
+    CALLGRIND_START_INSTRUMENTATION;
+    put_records("kinesis-put");
+    get_records("kinesis-get", false);
+    get_records("kinesis-get-cbor", true);
+    read_native("read-tls", client);
+    return 0;
+}
