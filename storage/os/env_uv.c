@@ -33,11 +33,10 @@ static uint64_t clock_ns(struct env *env)
     return env_uv_clock();
 }
 
-/* One that spins polls all the time. */
+/* A spinning loop also rests, because it spends its idle turns polling. */
 static uint64_t rested_ns(struct env *env)
 {
-    struct env_uv *e = env_uv_of(env);
-    return e->spin_ns > 0 ? env_uv_clock() : e->rested_ns;
+    return env_uv_of(env)->rested_ns;
 }
 
 static uint64_t boot_ns(struct env *env)

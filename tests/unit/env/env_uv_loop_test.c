@@ -431,6 +431,18 @@ static void test_idle_loop_sleeps(void **state)
     env_uv_close(env);
 }
 
+/* The pacers of writes and reads depend on the busy time. */
+static void test_work_is_not_rest_when_spinning(void **state)
+{
+    (void)state;
+    struct env *env = open_loop();
+    env_uv_set_spin(env, 50);
+    uint64_t rested = env_rested_ns(env);
+    usleep(1000);
+    assert_int_equal(env_rested_ns(env), rested);
+    env_uv_close(env);
+}
+
 /* ---- signals, randomness, log, end ----------------------------------------------------------------------------------- */
 
 struct caught {
@@ -540,6 +552,7 @@ int main(void)
         cmocka_unit_test(test_post_from_lanes),
         cmocka_unit_test(test_ping_pong),
         cmocka_unit_test(test_idle_loop_sleeps),
+        cmocka_unit_test(test_work_is_not_rest_when_spinning),
         cmocka_unit_test(test_signal),
         cmocka_unit_test(test_clock_and_random),
         cmocka_unit_test(test_log_and_fatal),
