@@ -82,7 +82,8 @@ def produce(settings: dict[str, object], topic: str, number: int, rate: float) -
         }
     )
     rng, value = random.Random(number), number << VALUE_SHIFT
-    while not stopping.wait(rng.uniform(0, 2 * BURST / rate)):
+    while not stopping.is_set():  # wait() would take the lock that the signal handler needs
+        time.sleep(rng.uniform(0, 2 * BURST / rate))
         for _ in range(BURST):
             value += 1
             report = functools.partial(report_outcome, value, time.monotonic_ns())

@@ -65,7 +65,8 @@ def produce() -> None:
             write_round(producer, n)
         for other in producers:
             other.poll(0)
-        if stopping.wait(0.1):
+        time.sleep(0.1)
+        if stopping.is_set():  # wait() would take the lock that the signal handler needs
             break
     if sum(producer.flush(TIMEOUT_S) for producer in producers) > 0:
         errors.append("some writes have no outcome")
