@@ -13,6 +13,7 @@ enum {
     /* Short reads hardly delay a put, so the pause grows with the square of their lane time. */
     EQUAL_PAUSE_NS = 500000,
     PAUSE_PER_BUSY_MAX = 8,
+    KINESIS_COST = 3,    /* of reading, forwarding and encoding, relative to reading */
     READS_PER_WRITE = 8, /* pauses do not limit reads to less than this multiple of the writes */
     PAUSE_MAX_NS = 100000000
 };
@@ -89,6 +90,7 @@ static void start_waiting_reads(struct env_timer *pause)
     p->busy_ns = busy_ns(l->env);
     p->window.used -= p->finished;
     p->finished = 0;
+    p->finished_for_kinesis = false;
     while (p->waiting.n > 0 && window_is_open(l)) {
         start_read(p, container_of(fair_queue_pop(&p->waiting), struct backlog_read, entry));
     }
@@ -98,6 +100,7 @@ static uint64_t pause_ns(const struct lane *l)
 {
     const struct read_pacer *p = &l->read_pacer;
     uint64_t busy = max_u64(busy_ns(l->env), p->busy_ns) - p->busy_ns;
+    busy *= p->finished_for_kinesis ? KINESIS_COST : 1;
     uint64_t rate = READS_PER_WRITE * max_u64(p->written, p->written_before);
     uint64_t longest = min_u64(p->finished * 1000000000 / max_u64(rate, 1), PAUSE_MAX_NS);
     uint64_t percent = min_u64(100 * busy / EQUAL_PAUSE_NS, 100 * (uint64_t)PAUSE_PER_BUSY_MAX);
@@ -122,6 +125,7 @@ void read_pacer_finish(struct lane *l, struct backlog_read *read)
         env_post(l->env, &p->next_turn, start_pause);
     }
     p->finished += read->cost;
+    p->finished_for_kinesis |= read->cost > 0 && read->for_kinesis;
     read->cost = 0;
 }
 

@@ -18,6 +18,7 @@ struct backlog_read {
     struct fair_entry entry;
     uint64_t cost; /* in bytes, raised to a minimum on submission; 0: the read is not paced */
     void (*start)(struct backlog_read *read);
+    bool for_kinesis; /* most of its work follows it, possibly on another node */
 };
 
 struct read_pacer {
@@ -30,6 +31,7 @@ struct read_pacer {
     uint64_t yields_until_ms;         /* a user reads a backlog while another one writes */
     uint64_t busy_ns;                 /* the lane's busy time up to which pauses have been taken */
     struct env_timer pause;           /* delays the release of `finished` */
+    bool finished_for_kinesis;        /* `finished` includes such a read */
 };
 
 /* Returns the size of the window, which is also the limit for one read. */

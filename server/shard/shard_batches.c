@@ -506,7 +506,7 @@ enum shard_batches_begun shard_batches_read(struct shard_batches *b, uint64_t co
     if (stored != NULL) {
         tier_read(s, stored, b->caller, &read->read);
     }
-    read->paced = (struct backlog_read){.start = start_read};
+    read->paced = (struct backlog_read){.start = start_read, .for_kinesis = b->for_kinesis};
     if (backlog == 0) {
         start_read(&read->paced);
     } else {

@@ -399,6 +399,7 @@ void shard_fetch(struct shard *s, struct request *r)
     r->u.fetch.batches.remote = r->sender == NULL;
     r->u.fetch.batches.caller = r->caller;
     r->u.fetch.batches.keeps_size = r->u.fetch.shared && !r->from_front; /* GetRecords continues */
+    r->u.fetch.batches.for_kinesis = r->u.fetch.shared && r->from_front;
     if (!shard_request_ok(s, r)) {
         return;
     }

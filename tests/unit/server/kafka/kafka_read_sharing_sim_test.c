@@ -2,6 +2,7 @@
 #include "tests/unit/server/kafka/kafka_compaction_fixture.h"
 
 #include "server/compaction/live_query.h"
+#include "server/front/front.h"
 #include "server/tiering/shard/tier_impl.h"
 
 enum { MIB = 1 << 20, FETCHES = 48, BACKLOG_BATCHES = 24, BACKLOG_BATCH_BYTES = 100000 };
@@ -92,23 +93,67 @@ STORY(a_lane_with_puts_serves_one_window_of_backlog_per_turn)
     CHECK(shared.lane->read_pacer.window.used == 0);
 }
 
-/* Reads a backlog while the administrator writes. Returns the percentage of time in pauses. */
-static uint64_t measure_pauses(struct world *w, const struct user *reader)
+/* Returns the percentage of time in pauses, until no read waits any more. */
+static uint64_t sample_pauses(struct world *w)
 {
-    struct client *c = sign_in_user(w, reader);
     const struct read_pacer *pacer = &shared.lane->read_pacer;
     uint64_t steps = 0, paused = 0;
-    CHECK(put(shared.writer, NULL, 0, 1).code == 0);
-    for (unsigned i = 0; i < FETCHES; i++) {
-        fetch_send(c, i % (BACKLOG_BATCHES / 2), 0);
-    }
     while (steps == 0 || pacer->waiting.n > 0) {
         sim_run_until(w->sim, sim_now_ns(w->sim) + 10000);
         steps += pacer->waiting.n > 0;
         paused += pacer->pause.impl != NULL;
     }
-    await_fetches(c);
     return 100 * paused / steps;
+}
+
+/* Reads a backlog while the administrator writes. */
+static uint64_t measure_pauses(struct world *w, const struct user *reader)
+{
+    struct client *c = sign_in_user(w, reader);
+    CHECK(put(shared.writer, NULL, 0, 1).code == 0);
+    for (unsigned i = 0; i < FETCHES; i++) {
+        fetch_send(c, i % (BACKLOG_BATCHES / 2), 0);
+    }
+    uint64_t percent = sample_pauses(w);
+    await_fetches(c);
+    return percent;
+}
+
+static void on_front_fetched(const struct front_shard_result *r, void *user)
+{
+    (void)user;
+    CHECK(r->code == 0);
+    front_shard_call_free(r->call);
+}
+
+/* The same for a front. Only the fetches of GetRecords are shared. */
+static uint64_t measure_front_pauses(struct world *w, bool is_get_records)
+{
+    struct caller reader;
+    const char *secret, *key = shared.bob.id;
+    CHECK(access_by_key(shared.lane->access, key, strlen(key), &reader, &secret) == 0);
+    struct front_client *c = front_client_open_for_lane(shared.lane, &reader, reader.account);
+    Sluice__Fetch m = SLUICE__FETCH__INIT;
+    m.stream_id = (ProtobufCBinaryData){16, w->stream_id};
+    m.shared = m.continued = is_get_records;
+    const struct front_shard_request request = {.kind = FRAME_FETCH, .message = &m.base};
+    CHECK(put(shared.writer, NULL, 0, 1).code == 0);
+    for (m.offset = 0; m.offset < BACKLOG_BATCHES / 2; m.offset++) {
+        front_shard_call(c, &request, on_front_fetched, NULL);
+    }
+    uint64_t percent = sample_pauses(w);
+    run_ms(w, 1000);
+    front_client_close(c);
+    return percent;
+}
+
+STORY(get_records_also_pauses_for_its_encoding)
+{
+    open_backlog(w);
+    sim_host_set_disk(w->nodes[0].host, &(struct sim_disk){.read_ns = {1000000, 1000000}});
+    sim_host_set_busy(w->nodes[0].host, true);
+    CHECK(measure_front_pauses(w, false) < 90);
+    CHECK(measure_front_pauses(w, true) > 90);
 }
 
 STORY(backlog_reads_pause_only_for_the_writes_of_another_user)
@@ -392,6 +437,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_lane_with_puts_serves_one_window_of_backlog_per_turn),
         cmocka_unit_test(backlog_reads_pause_only_for_the_writes_of_another_user),
+        cmocka_unit_test(get_records_also_pauses_for_its_encoding),
         cmocka_unit_test(an_idle_lane_reads_many_backlogs_at_once),
         cmocka_unit_test(tail_readers_do_not_wait_and_backlog_readers_take_turns),
         cmocka_unit_test(a_scan_does_not_evict_the_tail_from_the_cache),
