@@ -1,6 +1,7 @@
 """The users and measurements of the benchmark `neighbors`."""
 
 import argparse
+import atexit
 import contextlib
 import http.client
 import itertools
@@ -28,6 +29,8 @@ from botocore.credentials import Credentials
 
 SHARDS = 12
 WARMUP_SECONDS = 3
+NEIGHBORS_PER_BASELINE = 5
+JAVA_BATCH_SIZE, LIBRDKAFKA_BATCH_SIZE = 16384, 1000000  # their defaults
 STREAM_ARN = "arn:aws:kinesis:us-east-1:000000000000:stream/"
 Result = dict[str, float]
 
@@ -59,7 +62,10 @@ class User:
         actions = ["kinesis:*", "sluice:GetClusterStatus", "sluice:UpdateStream*"]
         allow = {"Effect": "Allow", "Action": actions, "Resource": "*"}
         self.cli(f"user create {name}")
-        self.cli(f"policy set {name} -", json.dumps({"Version": "2012-10-17", "Statement": allow}))
+        self.cli(
+            f"policy set {name} -",
+            json.dumps({"Version": "2012-10-17", "Statement": allow}),
+        )
         self.cli(f"policy attach {name} --user {name}")
         user = User(self.env | parse_variables(self.cli(f"user key create {name}")))
         time.sleep(0.5)  # until all nodes have the key
@@ -71,7 +77,9 @@ class User:
 
     def connect_kafka(self, i: int) -> socket.socket:
         address = self.address("KAFKA_BOOTSTRAP_SERVERS", i)
-        s = self.tls.wrap_socket(socket.create_connection(address), server_hostname=address[0])
+        s = self.tls.wrap_socket(
+            socket.create_connection(address), server_hostname=address[0]
+        )
         token = "\0".join(("", *self.key)).encode()
         call_kafka(s, 17, 1, b"\0\5PLAIN")
         call_kafka(s, 36, 0, struct.pack(">i", len(token)) + token)
@@ -107,7 +115,11 @@ class User:
 
 def parse_variables(text: str) -> dict[str, str]:
     pairs = (word.split("=", 1) for word in shlex.split(text) if "=" in word)
-    return {name: value for name, value in pairs if name not in ("SLUICE_CERT", "SLUICE_KEY")}
+    return {
+        name: value
+        for name, value in pairs
+        if name not in ("SLUICE_CERT", "SLUICE_KEY")
+    }
 
 
 def call_kafka(s: socket.socket, key: int, version: int, body: bytes) -> int:
@@ -125,11 +137,16 @@ def call_kafka(s: socket.socket, key: int, version: int, body: bytes) -> int:
 
 
 def put_native(user: User, stream: str) -> None:
-    user.cli(f"bench put --stream {stream} --shards 3 --producers 20 --duration 1h", timeout=3600)
+    user.cli(
+        f"bench put --stream {stream} --shards 3 --producers 20 --duration 1h",
+        timeout=3600,
+    )
 
 
-def put_kafka(user: User, stream: str) -> None:
+def put_kafka(user: User, stream: str, batch_size: int = JAVA_BATCH_SIZE) -> None:
     options = {
+        "batch.size": batch_size,
+        "queue.buffering.max.kbytes": 4096,
         "bootstrap.servers": user.env["KAFKA_BOOTSTRAP_SERVERS"],
         "security.protocol": "SASL_SSL",
         "ssl.ca.location": user.env["SLUICE_CA"],
@@ -138,7 +155,8 @@ def put_kafka(user: User, stream: str) -> None:
         "sasl.password": user.key[1],
     }
     command = ["kcat", "-Pq", "-t", stream, *(f"-X{k}={v}" for k, v in options.items())]
-    subprocess.run([*command, "-l", args.work / "lines"], check=True)
+    with subprocess.Popen(["yes", "x" * 4000], stdout=subprocess.PIPE) as lines:
+        subprocess.run(command, stdin=lines.stdout, check=True)
 
 
 def read_native(_: int) -> None:
@@ -157,7 +175,9 @@ def read_kafka(i: int, topic: bytes, records: int) -> None:
 def read_get_records(i: int) -> None:
     c = bob.connect_http(i // SHARDS)
     shard = {"StreamName": "old", "ShardId": f"shardId-{i % SHARDS:012}"}
-    start = bob.call_aws(c, "GetShardIterator", ShardIteratorType="TRIM_HORIZON", **shard)
+    start = bob.call_aws(
+        c, "GetShardIterator", ShardIteratorType="TRIM_HORIZON", **shard
+    )
     iterator = json.load(start)
     while True:
         bob.call_aws(c, "GetRecords", **iterator).read()
@@ -181,14 +201,20 @@ def leak_connections(i: int) -> None:
         try:
             leaked.append(bob.connect_kafka(i))
         except OSError:
-            time.sleep(0.05)
+            time.sleep(1)  # Java's reconnect.backoff.max.ms
+
+
+def reconnect(i: int) -> None:
+    bob.connect_kafka(i).close()
 
 
 def flood_control_plane(i: int) -> None:
     c = bob.connect_http(i)
     for n in itertools.count():
         with contextlib.suppress(OSError):
-            bob.call_aws(c, "AddTagsToStream", StreamName="old", Tags={"n": f"{i}-{n}"}).read()
+            bob.call_aws(
+                c, "AddTagsToStream", StreamName="old", Tags={"n": f"{i}-{n}"}
+            ).read()
             bob.call_aws(c, "ListShards", StreamName="old").read()
 
 
@@ -200,7 +226,11 @@ NEIGHBORS: dict[str, tuple[int, Callable[[int], None], str]] = {
     "backlog-native": (4, read_native, "fetch_bytes_total"),
     "backlog-push": (SHARDS, read_push, "push_bytes_total"),
     "backlog-get-records": (3 * SHARDS, read_get_records, "fetch_bytes_total"),
-    "backlog-kafka": (48, lambda i: read_kafka(i, b"old", args.records), "fetch_bytes_total"),
+    "backlog-kafka": (
+        48,
+        lambda i: read_kafka(i, b"old", args.records),
+        "fetch_bytes_total",
+    ),
     "backlog-compacted": (
         48,
         lambda i: read_kafka(i, b"table", args.records // 16),
@@ -208,17 +238,45 @@ NEIGHBORS: dict[str, tuple[int, Callable[[int], None], str]] = {
     ),
     "leaked-connections": (3, leak_connections, "kafka_connections"),
     "control-plane": (24, flood_control_plane, "audit_events_total"),
-    "unthrottled-native": (1, lambda _: put_native(bob, "unlimited"), "put_bytes_total"),
+    "handshakes": (3, reconnect, "kafka_sent_bytes_total"),
+    "large-batches": (
+        20,
+        lambda _: put_kafka(bob, "limited", LIBRDKAFKA_BATCH_SIZE),
+        "put_bytes_total",
+    ),
+    "unthrottled-native": (
+        1,
+        lambda _: put_native(bob, "unlimited"),
+        "put_bytes_total",
+    ),
     "unthrottled-kafka": (20, lambda _: put_kafka(bob, "unlimited"), "put_bytes_total"),
 }
+
+
+def create_idle_cgroup() -> Path | None:
+    """Unlike one with a high nice value, a process in this cgroup is preempted at once."""
+    root = Path("/sys/fs/cgroup")
+    cgroup = (
+        root / "cpu" if (root / "cpu").is_dir() else root
+    ) / f"sluice-bench-{os.getpid()}"
+    try:
+        cgroup.mkdir()
+        atexit.register(cgroup.rmdir)
+        (cgroup / "cpu.idle").write_text("1")
+    except OSError as e:
+        print(
+            f"the neighbors' clients will compete for the nodes' cores: {e}",
+            file=sys.stderr,
+        )
+        return None
+    return cgroup
 
 
 def generate_load(name: str) -> None:
     """Runs at the lowest priority, because real clients do not use the nodes' cores."""
     os.setsid()
-    with contextlib.suppress(OSError):
-        Path("/proc/self/autogroup").write_text("19")
-    os.sched_setscheduler(0, os.SCHED_IDLE, os.sched_param(0))
+    if idle_cgroup is not None:
+        (idle_cgroup / "cgroup.procs").write_text(str(os.getpid()))
     threads, function, _ = NEIGHBORS[name]
     errors = itertools.count()
 
@@ -226,7 +284,11 @@ def generate_load(name: str) -> None:
         while True:
             try:
                 function(i)
-            except (OSError, http.client.HTTPException, subprocess.SubprocessError) as e:
+            except (
+                OSError,
+                http.client.HTTPException,
+                subprocess.SubprocessError,
+            ) as e:
                 if next(errors) == 0:
                     print(f"{name}: the neighbor's first error: {e}", file=sys.stderr)
                 time.sleep(0.1)
@@ -239,7 +301,9 @@ def generate_load(name: str) -> None:
 
 @contextlib.contextmanager
 def neighbor(name: str) -> Iterator[None]:
-    process = multiprocessing.get_context("fork").Process(target=generate_load, args=(name,))
+    process = multiprocessing.get_context("fork").Process(
+        target=generate_load, args=(name,)
+    )
     process.start()
     try:
         yield
@@ -262,10 +326,17 @@ def run_paced(user: User) -> Result:
     try:
         user.cli(f"{words} {WARMUP_SECONDS}s", timeout=WARMUP_SECONDS + 8)
         stolen = read_stolen_seconds()
-        output = user.cli(f"{words} {args.seconds}s --warmup 20", timeout=args.seconds + 8)
+        output = user.cli(
+            f"{words} {args.seconds}s --warmup 20", timeout=args.seconds + 8
+        )
     except (OSError, subprocess.TimeoutExpired) as e:
         print(f"the paced user failed: {e}", file=sys.stderr)
-        return {"records_per_s": 0, "ack_p99_ms": math.inf, "p99_ms": math.inf, "steal": 0}
+        return {
+            "records_per_s": 0,
+            "ack_p99_ms": math.inf,
+            "p99_ms": math.inf,
+            "steal": 0,
+        }
     stolen = read_stolen_seconds() - stolen
     return json.loads(output.splitlines()[-1]) | {"steal": stolen / args.seconds}
 
@@ -277,7 +348,10 @@ def report(name: str, runs: list[Result], alone: list[Result]) -> bool:
     for p99 in "ack_p99_ms", "p99_ms":
         times = [run[p99] for run in runs]
         ratio = median(times) / median(run[p99] for run in alone)
-        cells += [f"{median(times):.1f} ({min(times):.1f} to {max(times):.1f})", f"{ratio:.1f}"]
+        cells += [
+            f"{median(times):.1f} ({min(times):.1f} to {max(times):.1f})",
+            f"{ratio:.1f}",
+        ]
         met = met and ratio <= 3
     cells.append(f"{median(run['steal'] for run in runs):.0%}")
     load = ""
@@ -288,34 +362,43 @@ def report(name: str, runs: list[Result], alone: list[Result]) -> bool:
     return met
 
 
+def await_constant(metric: str) -> None:
+    value = -1.0
+    while value != (value := admin.sum_metric(metric)):
+        time.sleep(1)
+
+
 def run_beside(name: str) -> Result:
     metric = NEIGHBORS[name][2]
     admin.cli("stream update limited --limits kinesis")
     admin.cli("quota set --user capped --bytes-in 1MiB")
     before = admin.sum_metric(metric)
     with neighbor(name):
+        if name == "leaked-connections":
+            await_constant(metric)
         result = run_paced(ann) | {"load": admin.sum_metric(metric) - before}
     # The requests that are left in the neighbor's sockets must not reach into the next run.
     admin.cli("stream update limited --limits off")
     admin.cli("quota set --user capped --bytes-in 1GiB")
-    written = -1.0
-    while written != (written := admin.sum_metric("put_bytes_total")):
-        time.sleep(1)
+    await_constant("put_bytes_total")
     return result
 
 
 def create_streams() -> list[str]:
     """Returns the push consumers of the stream `old`."""
-    (args.work / "lines").write_bytes((b"x" * 10000 + b"\n") * 2000)
     bob.cli("stream create limited --shards 3 --limits kinesis")
     bob.cli("stream create unlimited --shards 3 --limits off")
-    bob.cli(f"bench put --stream table --shards {SHARDS} --records {args.records // 16}")
+    bob.cli(
+        f"bench put --stream table --shards {SHARDS} --records {args.records // 16}"
+    )
     admin.cli("stream update table --cleanup compact --max-compaction-lag 1s")
     bob.cli(f"bench put --stream old --shards {SHARDS} --records {args.records}")
     c, arn = bob.connect_http(0), STREAM_ARN + "old"
     registered = []
     for i in range(20):
-        reply = bob.call_aws(c, "RegisterStreamConsumer", StreamARN=arn, ConsumerName=f"c{i}")
+        reply = bob.call_aws(
+            c, "RegisterStreamConsumer", StreamARN=arn, ConsumerName=f"c{i}"
+        )
         registered.append(json.load(reply)["Consumer"]["ConsumerARN"])
         time.sleep(0.25)  # the API allows five calls per second
     return registered
@@ -327,13 +410,18 @@ parser.add_argument("work", type=Path, help=argparse.SUPPRESS)
 parser.add_argument("names", nargs="*", metavar="NEIGHBOR", help=", ".join(NEIGHBORS))
 parser.add_argument("--seconds", type=int, default=8, help="of each measurement")
 parser.add_argument("--rounds", type=int, default=3)
-parser.add_argument("--rate", type=int, default=500, help="the paced user's records per second")
-parser.add_argument("--records", type=int, default=400000, help="of 1 KiB, in the backlog")
+parser.add_argument(
+    "--rate", type=int, default=500, help="the paced user's records per second"
+)
+parser.add_argument(
+    "--records", type=int, default=400000, help="of 1 KiB, in the backlog"
+)
 args = parser.parse_intermixed_args()
 names = args.names or list(NEIGHBORS)
 if not set(names) <= set(NEIGHBORS):
     parser.error(f"the neighbors are {', '.join(NEIGHBORS)}")
 
+idle_cgroup = create_idle_cgroup()
 admin = User(parse_variables((args.work / "shared.endpoints").read_text()))
 ann = admin.add_user("ann")
 bob, capped = admin.add_user("bob"), admin.add_user("capped")
@@ -342,9 +430,14 @@ run_paced(ann)  # warms up, and lets compaction finish
 
 results: dict[str, list[Result]] = {name: [] for name in ["none", *names]}
 for _ in range(args.rounds):
-    for name, runs in results.items():
-        runs.append(run_paced(ann) if name == "none" else run_beside(name))
-print("| Neighbor | Rate | Put p99 (ms) | / alone | End-to-end p99 (ms) | / alone ", end="")
+    for i, name in enumerate(names):
+        if i % NEIGHBORS_PER_BASELINE == 0:
+            results["none"].append(run_paced(ann))
+        results[name].append(run_beside(name))
+print(
+    "| Neighbor | Rate | Put p99 (ms) | / alone | End-to-end p99 (ms) | / alone ",
+    end="",
+)
 print("| Steal | Goal | Load |")
 print("|---|" + "--:|" * 6 + "---|---|")
 verdicts = [report(name, runs, results["none"]) for name, runs in results.items()]
