@@ -78,6 +78,7 @@ class SluiceStream:
 class KafkaTopic:
     def __init__(self, address: str, name: str) -> None:
         self._settings, self._name = {"bootstrap.servers": address, "log_level": 3}, name
+        self._settings |= {"security.protocol": "SSL", "ssl.ca.location": os.environ["KAFKA_CA"]}
         self._admin = AdminClient(self._settings)
         topic = NewTopic(name, SHARDS, 3, config={"min.insync.replicas": "2"})
         self._admin.create_topics([topic])[name].result()

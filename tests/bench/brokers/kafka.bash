@@ -1,5 +1,6 @@
 # kafka.bash: three Apache Kafka nodes, each both broker and controller. The row kafka-synced uses
-# separate topics on the same nodes. Sourced by tests/bench/peers.
+# separate topics on the same nodes. The row kafka-tls uses TLS for clients and replication, with
+# the certificate $dir/kafka/cert.pem. Sourced by the benchmarks.
 
 kafka_version=4.4.0
 kafka_depth=32768 # several producers, with batches of up to 1 MB
@@ -24,8 +25,17 @@ END
     mv "$work/libs" "$kafka/libs"
 }
 
+# kafka_tls_properties DIR: creates a certificate, and prints the settings, with Sluice's cipher
+kafka_tls_properties() {
+    openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -subj /CN=kafka \
+        -addext subjectAltName=IP:127.0.0.1 -keyout "$1/key.pem" -out "$1/cert.pem" 2>/dev/null
+    cat "$1/cert.pem" >>"$1/key.pem"
+    printf 'ssl.%s\n' {key,trust}store.type=PEM "keystore.location=$1/key.pem" \
+        "truststore.location=$1/cert.pem" cipher.suites=TLS_AES_128_GCM_SHA256
+}
+
 kafka_up() { # ROW
-    local at=$dir/kafka n broker=() controller=() java
+    local at=$dir/kafka n broker=() controller=() java protocol=PLAINTEXT tls=''
     local other=kafka
     [ "$1" != kafka ] || other='kafka-synced'
     depth[$1]=$kafka_depth
@@ -37,9 +47,11 @@ kafka_up() { # ROW
     kafka_find || return 1
     build_load kafka -lrdkafka || return 1
     mkdir "$at"
+    [ "$1" != kafka-tls ] || protocol=SSL tls=$(kafka_tls_properties "$at")
     # The JVM options that Kafka's manual recommends, with less memory. With smaller G1 regions each
     # batch would be a humongous object.
     java=(java -Xms2g -Xmx2g -XX:+UseG1GC -XX:MaxGCPauseMillis=20 -XX:InitiatingHeapOccupancyPercent=35 -XX:G1HeapRegionSize=16M
+        -XX:-UseDynamicNumberOfCompilerThreads # keeps their CPU time visible
         -Dorg.slf4j.simpleLogger.defaultLogLevel=warn -cp "$kafka/libs/*")
     for n in 1 2 3; do
         next_port && broker[n]=$port
@@ -50,15 +62,18 @@ kafka_up() { # ROW
 process.roles=broker,controller
 node.id=$n
 controller.quorum.voters=1@127.0.0.1:${controller[1]},2@127.0.0.1:${controller[2]},3@127.0.0.1:${controller[3]}
-listeners=PLAINTEXT://127.0.0.1:${broker[n]},CONTROLLER://127.0.0.1:${controller[n]}
+listeners=DATA://127.0.0.1:${broker[n]},CONTROLLER://127.0.0.1:${controller[n]}
 controller.listener.names=CONTROLLER
-listener.security.protocol.map=CONTROLLER:PLAINTEXT,PLAINTEXT:PLAINTEXT
+listener.security.protocol.map=CONTROLLER:PLAINTEXT,DATA:$protocol
+inter.broker.listener.name=DATA
 log.dirs=$at/data$n
 log.segment.delete.delay.ms=1000
 socket.receive.buffer.bytes=-1
 socket.send.buffer.bytes=-1
 replica.socket.receive.buffer.bytes=-1
 offsets.topic.num.partitions=1
+group.initial.rebalance.delay.ms=0
+$tls
 END
         "${java[@]}" kafka.tools.StorageTool format -t AAAAAAAAAAAAAAAAAAAAAQ -c "$at/$n.properties" >"$at/$n.log" 2>&1 || { cat "$at/$n.log" >&2; return 1; }
         run "$at/$n.log" "${java[@]}" kafka.Kafka "$at/$n.properties"

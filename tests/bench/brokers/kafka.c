@@ -1,28 +1,30 @@
 /* kafka.c: load generator for Kafka's protocol, using librdkafka.
  *
- * The topic has one partition per requested stream. Producers batch records for 5 ms. There are
+ * The topic has one partition per requested stream. Producers use acks=all and batch records for 5 ms, which are librdkafka's defaults. There are
  * several producers because a broker reads a connection's next request only after it has responded
  * to the previous one, and that response waits for the replicas.
  *
- * With --rate, one idempotent producer sends records at even intervals, without waiting to fill
- * batches. */
-#include "load.h"
+ * With --codecs, each codec has a producer of keyed JSON events. Otherwise the records
+ * are random bytes, and with --rate, one idempotent producer sends them without batching. */
+#include "kafka.h"
 
-#include <librdkafka/rdkafka.h>
 #include <stdio.h>
 #include <string.h>
-#include <time.h>
+#include <unistd.h>
 
-enum { BATCH_RECORDS = 64, WAIT_MS = 30000, FETCHED = 1000, SAMPLE_EVERY = 101 };
-enum { NS_PER_S = 1000000000 };
+#include "events.h"
+
+enum { BATCH_RECORDS = 64, US_PER_S = 1000000, TICK_US = 1000 };
 
 struct kafka_client {
     struct load *load;
     rd_kafka_t *kafka;
     rd_kafka_topic_t *topic;
+    char *events;       /* NULL: random bytes */
+    double interval_us; /* between records; 0: no pause */
 };
 
-static void must(rd_kafka_resp_err_t error, const char *what)
+void must(rd_kafka_resp_err_t error, const char *what)
 {
     if (error) {
         load_fail("kafka: %s: %s", what, rd_kafka_err2str(error));
@@ -34,14 +36,16 @@ static void delivered(rd_kafka_t *kafka, const rd_kafka_message_t *message, void
     (void)kafka;
     must(message->err, "a record was refused");
     struct load *l = load;
+    if (l->groups > 0) {
+        return;
+    }
     if (l->rate != 0 || message->offset % SAMPLE_EVERY == 0) {
         load_add_latency(l, rd_kafka_message_latency(message));
     }
     load_end(l, 1);
 }
 
-/* Creates a Kafka client. `settings` is a NULL-terminated list of alternating names and values. */
-static rd_kafka_t *dial(struct load *l, rd_kafka_type_t type, const char *const *settings)
+rd_kafka_t *dial(struct load *l, rd_kafka_type_t type, const char *const *settings)
 {
     char servers[128], error[256];
     snprintf(servers, sizeof servers, "127.0.0.1:%d,127.0.0.1:%d,127.0.0.1:%d", l->ports[0],
@@ -54,6 +58,9 @@ static rd_kafka_t *dial(struct load *l, rd_kafka_type_t type, const char *const 
     rd_kafka_conf_res_t result =
         rd_kafka_conf_set(conf, "bootstrap.servers", servers, error, sizeof error);
     for (; *settings && !result; settings += 2) {
+        result = rd_kafka_conf_set(conf, settings[0], settings[1], error, sizeof error);
+    }
+    for (settings = l->settings; *settings && !result; settings += 2) {
         result = rd_kafka_conf_set(conf, settings[0], settings[1], error, sizeof error);
     }
     rd_kafka_t *kafka = result ? NULL : rd_kafka_new(type, conf, error, sizeof error);
@@ -122,88 +129,77 @@ static void *poll_delivery_reports(void *arg)
     return NULL;
 }
 
-static void sleep_until_next(struct timespec *due, unsigned rate)
+/* An event has the time at which it was due, so that a delayed producer cannot hide latency. */
+static void produce(const struct kafka_client *c, uint64_t n, int64_t due_us)
 {
-    due->tv_nsec += NS_PER_S / rate;
-    due->tv_sec += due->tv_nsec / NS_PER_S;
-    due->tv_nsec %= NS_PER_S;
-    clock_nanosleep(CLOCK_MONOTONIC, TIMER_ABSTIME, due, NULL);
+    struct load *l = c->load;
+    char *event = c->events != NULL ? c->events + n % EVENTS * l->size : NULL;
+    bool timed = event != NULL && l->rate != 0;
+    if (timed) {
+        event_set_time(event, due_us);
+    }
+    if (rd_kafka_produce(c->topic, RD_KAFKA_PARTITION_UA, timed ? RD_KAFKA_MSG_F_COPY : 0,
+                         event ? event : (char *)l->data, l->size,
+                         event ? event + EVENT_KEY_AT : NULL, event ? EVENT_KEY_SIZE : 0, NULL)) {
+        must(rd_kafka_last_error(), "put");
+    }
 }
 
 static void *publish(void *arg)
 {
-    struct kafka_client *c = arg;
-    struct load *l = c->load;
-    struct timespec due;
-    clock_gettime(CLOCK_MONOTONIC, &due);
-    while (load_begin(l, BATCH_RECORDS)) {
-        for (int i = 0; i < BATCH_RECORDS; i++) {
-            if (l->rate != 0) {
-                sleep_until_next(&due, l->rate);
+    const struct kafka_client *c = arg;
+    const int64_t start_us = load_now_us();
+    for (uint64_t n = 0; load_begin(c->load, BATCH_RECORDS);) {
+        for (int i = 0; i < BATCH_RECORDS; i++, n++) {
+            int64_t due_us = start_us + (int64_t)((double)n * c->interval_us) / TICK_US * TICK_US;
+            int64_t early_us = c->interval_us > 0 ? due_us - load_now_us() : 0;
+            if (early_us > 0) {
+                usleep((useconds_t)early_us);
             }
-            /* The payload is neither copied nor freed: all records share the same bytes. */
-            if (rd_kafka_produce(c->topic, RD_KAFKA_PARTITION_UA, 0, l->data, l->size, NULL, 0,
-                                 NULL)) {
-                must(rd_kafka_last_error(), "put");
-            }
+            produce(c, n, due_us);
         }
     }
     return NULL;
+}
+
+/* Producers of events are not idempotent, because librdkafka would spin while it waits for a
+ * response, and so take CPU time from the slower server. Like Java's, they have five requests in flight. */
+static void open_producer(struct kafka_client *c, struct load *l, const char *codec)
+{
+    const char *const bulk[] = {"queue.buffering.max.messages", "1000000", NULL};
+    const char *const paced[] = {
+        "linger.ms", "0", "socket.nagle.disable", "true", "enable.idempotence", "true", NULL};
+    const char *const events[] = {"queue.buffering.max.messages",
+                                  "1000000",
+                                  "socket.nagle.disable",
+                                  "true",
+                                  "max.in.flight",
+                                  "5",
+                                  "compression.type",
+                                  codec,
+                                  NULL};
+    c->load = l;
+    c->events = codec != NULL ? events_create(l->size) : NULL;
+    c->kafka = dial(l, RD_KAFKA_PRODUCER, codec != NULL ? events : l->rate != 0 ? paced : bulk);
+    c->topic = rd_kafka_topic_new(c->kafka, l->stream, NULL);
+    pthread_t thread;
+    if (!c->topic || pthread_create(&thread, NULL, poll_delivery_reports, c->kafka)) {
+        load_fail("kafka: cannot start a producer");
+    }
 }
 
 static void put(struct load *l)
 {
     static struct kafka_client clients[LOAD_NODES];
     void *publishers[LOAD_NODES];
-    bool paced = l->rate != 0;
-    unsigned count = paced ? 1 : LOAD_NODES;
+    unsigned count = l->n_codecs > 0 ? l->n_codecs : l->rate != 0 ? 1 : LOAD_NODES;
     for (unsigned i = 0; i < count; i++) {
-        struct kafka_client *c = publishers[i] = &clients[i];
-        c->load = l;
-        c->kafka =
-            dial(l, RD_KAFKA_PRODUCER,
-                 (const char *[]){"acks", "all", "linger.ms", paced ? "0" : "5",
-                                  "socket.nagle.disable", paced ? "true" : "false",
-                                  "enable.idempotence", paced ? "true" : "false", "batch.size",
-                                  "1000000", "queue.buffering.max.messages", "1000000", NULL});
-        c->topic = rd_kafka_topic_new(c->kafka, l->stream, NULL);
-        pthread_t thread;
-        if (!c->topic || pthread_create(&thread, NULL, poll_delivery_reports, c->kafka)) {
-            load_fail("kafka: cannot start a producer");
-        }
+        publishers[i] = &clients[i];
+        clients[i].interval_us = l->rate != 0 ? (double)US_PER_S * count / l->rate : 0;
+        open_producer(&clients[i], l, l->codecs[i]);
     }
+    start_groups(l);
     load_put(l, publish, publishers, count);
-}
-
-/* Reads partition 0 from its start, on this thread. */
-static void consume(void *arg)
-{
-    static rd_kafka_message_t *messages[FETCHED];
-    struct kafka_client *c = arg;
-    struct load *l = c->load;
-    rd_kafka_topic_partition_list_t *from = rd_kafka_topic_partition_list_new(1);
-    /* With RD_KAFKA_OFFSET_BEGINNING, librdkafka would first wait for a timer of 500 ms. */
-    rd_kafka_topic_partition_list_add(from, l->stream, 0)->offset = 0;
-    must(rd_kafka_assign(c->kafka, from), "assign");
-    rd_kafka_queue_t *queue = rd_kafka_queue_get_consumer(c->kafka);
-    for (uint64_t got = 0; got < l->records;) {
-        /* the call below blocks until it has the requested count */
-        uint64_t left = l->records - got;
-        ssize_t n =
-            rd_kafka_consume_batch_queue(queue, WAIT_MS, messages, left < FETCHED ? left : FETCHED);
-        if (n <= 0) {
-            load_fail("kafka: %llu records are missing", (unsigned long long)left);
-        }
-        for (ssize_t i = 0; i < n; i++) {
-            must(messages[i]->err, "read");
-            if (messages[i]->len != l->size) {
-                load_fail("kafka: a record of %zu bytes", messages[i]->len);
-            }
-            rd_kafka_message_destroy(messages[i]);
-        }
-        got += (uint64_t)n;
-        load_end(l, (uint64_t)n);
-    }
 }
 
 int main(int argc, char **argv)
@@ -216,17 +212,11 @@ int main(int argc, char **argv)
     } else if (!strcmp(l.verb, "put")) {
         put(&l);
     } else if (!strcmp(l.verb, "read")) {
-        struct kafka_client c = {.load = &l};
-        c.kafka = dial(&l, RD_KAFKA_CONSUMER,
-                       (const char *[]){"group.id", "bench", "enable.auto.commit", "false",
-                                        "max.partition.fetch.bytes", "10485760",
-                                        "queued.min.messages", "1000000", NULL});
-        rd_kafka_poll_set_consumer(c.kafka);
-        load_read(&l, consume, &c);
+        catch_up(&l);
     } else if (!strcmp(l.verb, "delete")) {
         delete_topic(&l, dial(&l, RD_KAFKA_PRODUCER, &none));
     } else {
         load_fail("create, delete, put or read?");
     }
-    return 0;
+    _exit(fflush(stdout) != 0); /* exit handlers would free what the clients' threads use */
 }

@@ -32,38 +32,68 @@ static uint64_t parse_number(const char *text, uint64_t max)
     return n;
 }
 
-static void read_ports(struct load *l, char *text)
+static void parse_per_node(int numbers[LOAD_NODES], char *text, int max)
 {
     for (int i = 0; i < LOAD_NODES; i++) {
-        char *port = strsep(&text, ",");
-        if (!port) {
-            load_fail("--ports needs %d ports", LOAD_NODES);
+        char *number = strsep(&text, ",");
+        if (!number) {
+            load_fail("--ports and --pids need %d numbers", LOAD_NODES);
         }
-        l->ports[i] = (int)parse_number(port, 65535);
+        numbers[i] = (int)parse_number(number, (uint64_t)max);
     }
 }
 
-void load_init(struct load *l, int argc, char **argv)
+static void parse_codecs(struct load *l, char *text)
 {
-    *l = (struct load){.verb = argc > 1 ? argv[1] : "",
-                       .stream = "bench",
-                       .streams = 1,
-                       .size = 1024,
-                       .seconds = 4,
-                       .depth = 4096,
-                       .mutex = PTHREAD_MUTEX_INITIALIZER,
-                       .moved = PTHREAD_COND_INITIALIZER};
-    static const struct option options[] = {
-        {"ports", required_argument, NULL, 'p'},   {"stream", required_argument, NULL, 's'},
-        {"streams", required_argument, NULL, 'n'}, {"synced", no_argument, NULL, 'y'},
-        {"size", required_argument, NULL, 'b'},    {"seconds", required_argument, NULL, 't'},
-        {"depth", required_argument, NULL, 'd'},   {"records", required_argument, NULL, 'r'},
-        {"rate", required_argument, NULL, 'a'},    {NULL, 0, NULL, 0}};
+    while (text != NULL) {
+        if (l->n_codecs == LOAD_NODES) {
+            load_fail("--codecs takes at most %d", LOAD_NODES);
+        }
+        l->codecs[l->n_codecs++] = strsep(&text, ",");
+    }
+}
+
+static void add_setting(struct load *l, char *text)
+{
+    size_t n = 0;
+    while (l->settings[2 * n] != NULL) {
+        n++;
+    }
+    if (n == LOAD_SETTINGS_MAX || strchr(text, '=') == NULL) {
+        load_fail("--set takes NAME=VALUE, at most %d times", LOAD_SETTINGS_MAX);
+    }
+    l->settings[2 * n] = strsep(&text, "=");
+    l->settings[2 * n + 1] = text;
+}
+
+static const struct option options[] = {
+    {"ports", required_argument, NULL, 'p'},   {"stream", required_argument, NULL, 's'},
+    {"streams", required_argument, NULL, 'n'}, {"synced", no_argument, NULL, 'y'},
+    {"size", required_argument, NULL, 'b'},    {"seconds", required_argument, NULL, 't'},
+    {"depth", required_argument, NULL, 'd'},   {"records", required_argument, NULL, 'r'},
+    {"rate", required_argument, NULL, 'a'},    {"pids", required_argument, NULL, 'i'},
+    {"codecs", required_argument, NULL, 'c'},  {"groups", required_argument, NULL, 'g'},
+    {"set", required_argument, NULL, 'x'},     {NULL, 0, NULL, 0}};
+
+static void parse_options(struct load *l, int argc, char **argv)
+{
     int option;
     while ((option = getopt_long(argc, argv, "", options, NULL)) != -1) {
         switch (option) {
         case 'p':
-            read_ports(l, optarg);
+            parse_per_node(l->ports, optarg, UINT16_MAX);
+            break;
+        case 'i':
+            parse_per_node(l->pids, optarg, INT32_MAX);
+            break;
+        case 'c':
+            parse_codecs(l, optarg);
+            break;
+        case 'g':
+            l->groups = (unsigned)parse_number(optarg, LOAD_GROUPS_MAX);
+            break;
+        case 'x':
+            add_setting(l, optarg);
             break;
         case 's':
             l->stream = optarg;
@@ -93,6 +123,19 @@ void load_init(struct load *l, int argc, char **argv)
             exit(2);
         }
     }
+}
+
+void load_init(struct load *l, int argc, char **argv)
+{
+    *l = (struct load){.verb = argc > 1 ? argv[1] : "",
+                       .stream = "bench",
+                       .streams = 1,
+                       .size = 1024,
+                       .seconds = 4,
+                       .depth = 4096,
+                       .mutex = PTHREAD_MUTEX_INITIALIZER,
+                       .moved = PTHREAD_COND_INITIALIZER};
+    parse_options(l, argc, argv);
     for (size_t at = 0; at < sizeof l->data; at += 256) {
         if (getrandom(l->data + at, 256, 0) != 256) {
             load_fail("no random bytes");
@@ -107,11 +150,16 @@ struct load_name load_stream(const struct load *l, unsigned n)
     return name;
 }
 
-static double now_s(void)
+static double read_clock(clockid_t clock)
 {
     struct timespec t;
-    clock_gettime(CLOCK_MONOTONIC, &t);
+    clock_gettime(clock, &t);
     return (double)t.tv_sec + (double)t.tv_nsec / 1e9;
+}
+
+int64_t load_now_us(void)
+{
+    return (int64_t)(read_clock(CLOCK_MONOTONIC) * 1e6);
 }
 
 /* Waits until `wanted` records are acknowledged; exits if progress stalls. The caller holds the
@@ -173,23 +221,47 @@ static int compare_latencies(const void *a, const void *b)
     return (x > y) - (x < y);
 }
 
-static void print_p99(struct load *l)
+static void print_percentiles(struct load *l)
 {
     if (l->n_latencies > 0) {
-        size_t rank = l->n_latencies * 99 / 100;
+        size_t p50 = l->n_latencies / 2, p99 = l->n_latencies * 99 / 100;
         qsort(l->latencies_us, l->n_latencies, sizeof *l->latencies_us, compare_latencies);
-        printf(",\"p99_ms\":%.2f", (double)l->latencies_us[rank] / 1e3);
+        printf(",\"p50_ms\":%.2f,\"p99_ms\":%.2f", (double)l->latencies_us[p50] / 1e3,
+               (double)l->latencies_us[p99] / 1e3);
     }
 }
 
-static uint64_t acked_now(struct load *l, double *at_s)
+struct sample {
+    uint64_t acked;
+    double wall_s, client_cpu_s, server_cpu_s;
+};
+
+static struct sample take_sample(struct load *l)
 {
     pthread_mutex_lock(&l->mutex);
-    uint64_t acked = l->acked;
-    *at_s = now_s();
+    struct sample s = {l->acked, read_clock(CLOCK_MONOTONIC), read_clock(CLOCK_PROCESS_CPUTIME_ID),
+                       0};
     l->measuring = true;
     pthread_mutex_unlock(&l->mutex);
-    return acked;
+    for (int i = 0; i < LOAD_NODES && l->pids[i] != 0; i++) {
+        clockid_t clock;
+        if (clock_getcpuclockid(l->pids[i], &clock) != 0) {
+            load_fail("the server with the process id %d has ended", l->pids[i]);
+        }
+        s.server_cpu_s += read_clock(clock);
+    }
+    return s;
+}
+
+static void print_result(struct load *l, struct sample from, struct sample till)
+{
+    printf("{\"records\":%llu,\"seconds\":%.3f,\"all\":%llu,\"client_cpu_s\":%.3f,"
+           "\"server_cpu_s\":%.3f",
+           (unsigned long long)(till.acked - from.acked), till.wall_s - from.wall_s,
+           (unsigned long long)l->acked, till.client_cpu_s - from.client_cpu_s,
+           till.server_cpu_s - from.server_cpu_s);
+    print_percentiles(l);
+    puts("}");
 }
 
 void load_put(struct load *l, void *(*publish)(void *), void *const *publishers, unsigned count)
@@ -205,11 +277,10 @@ void load_put(struct load *l, void *(*publish)(void *), void *const *publishers,
     pthread_mutex_lock(&l->mutex);
     wait_for(l, 1); /* a new stream is slow to accept its first record */
     pthread_mutex_unlock(&l->mutex);
-    sleep(1);
-    double from_s, till_s;
-    uint64_t from = acked_now(l, &from_s);
+    sleep(l->rate != 0 ? 5 : 1); /* a paced run first has to catch up with its schedule */
+    const struct sample from = take_sample(l);
     sleep(l->seconds);
-    uint64_t till = acked_now(l, &till_s);
+    const struct sample till = take_sample(l);
     pthread_mutex_lock(&l->mutex);
     l->ending = true;
     pthread_mutex_unlock(&l->mutex);
@@ -219,19 +290,15 @@ void load_put(struct load *l, void *(*publish)(void *), void *const *publishers,
     pthread_mutex_lock(&l->mutex);
     wait_for(l, l->sent);
     pthread_mutex_unlock(&l->mutex);
-    printf("{\"records\":%llu,\"seconds\":%.3f,\"all\":%llu", (unsigned long long)(till - from),
-           till_s - from_s, (unsigned long long)l->sent);
-    print_p99(l);
-    puts("}");
+    print_result(l, from, till);
 }
 
 void load_read(struct load *l, void (*start)(void *), void *reader)
 {
-    double from_s = now_s();
+    const struct sample from = take_sample(l);
     start(reader);
     pthread_mutex_lock(&l->mutex);
     wait_for(l, l->records);
     pthread_mutex_unlock(&l->mutex);
-    printf("{\"records\":%llu,\"seconds\":%.3f,\"all\":%llu}\n", (unsigned long long)l->records,
-           now_s() - from_s, (unsigned long long)l->records);
+    print_result(l, from, take_sample(l));
 }

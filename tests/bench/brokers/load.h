@@ -2,10 +2,17 @@
  *
  *     PROGRAM create --ports A,B,C --stream NAME [--streams N] [--synced]
  *     PROGRAM put    --ports A,B,C --stream NAME [--streams N] --size BYTES --seconds S --depth N
- *                    [--rate RECORDS_PER_S] (Kafka's protocol only)
  *     PROGRAM read   --ports A,B,C --stream NAME --records N
  *     PROGRAM delete --ports A,B,C --stream NAME [--streams N]
  *
+ * Options for Kafka's protocol only:
+ *
+ *     --rate N          records per second
+ *     --codecs A,B,C    one producer of keyed JSON events for each of these, at most three
+ *     --groups N        consumer groups that follow the puts; needs --codecs
+ *     --set NAME=VALUE  a setting for all clients
+ *
+ * With --pids A,B,C, the result includes the CPU time of these servers.
  * The ports are those of nodes 1, 2 and 3 on loopback. `put` and `read` print a line of JSON. Any
  * error, and 20 s without progress, end the program with status 1: no record may be lost. */
 #ifndef TESTS_BENCH_BROKERS_LOAD_H
@@ -16,14 +23,17 @@
 #include <stddef.h>
 #include <stdint.h>
 
-enum { LOAD_NODES = 3, LOAD_STREAMS_MAX = 64, LOAD_SIZE_MAX = 64 * 1024 };
-enum { LOAD_LATENCIES_MAX = 1 << 20 };
+enum { LOAD_NODES = 3, LOAD_STREAMS_MAX = 128, LOAD_SIZE_MAX = 64 * 1024 };
+enum { LOAD_LATENCIES_MAX = 1 << 20, LOAD_GROUPS_MAX = 16, LOAD_SETTINGS_MAX = 16 };
 
 struct load {
     const char *verb;
     const char *stream;
     int ports[LOAD_NODES];
-    unsigned streams;
+    int pids[LOAD_NODES];
+    const char *codecs[LOAD_NODES];
+    const char *settings[2 * LOAD_SETTINGS_MAX + 1]; /* names and values, and then NULL */
+    unsigned n_codecs, groups, streams;
     bool synced;
     size_t size;
     unsigned seconds;
@@ -43,6 +53,7 @@ struct load {
 };
 
 void load_init(struct load *l, int argc, char **argv);
+int64_t load_now_us(void);
 _Noreturn void load_fail(const char *format, ...) __attribute__((format(printf, 1, 2)));
 
 /* Name of the nth stream, for brokers without partitions. */
@@ -52,7 +63,7 @@ struct load_name {
 struct load_name load_stream(const struct load *l, unsigned n);
 
 /* Runs `publish` in one thread per publisher and prints the result. Warms up for one second after
- * the first acknowledgement, measures, then waits until the last record is acknowledged. */
+ * the first acknowledgement (five with a rate), measures, then waits until the last record is acknowledged. */
 void load_put(struct load *l, void *(*publish)(void *), void *const *publishers, unsigned count);
 /* Waits until the window allows n more records in flight. Returns false once the run is ending. */
 bool load_begin(struct load *l, uint64_t n);

@@ -1,4 +1,28 @@
-# servers.bash: starts the servers of other systems. The script that sources it ends ${pids[@]}.
+# servers.bash: starts the servers of other systems. They end with the script that sources it.
+
+pids=()
+end_servers() {
+    local status=$? layout
+    trap - EXIT INT TERM
+    {
+        kill -KILL "${pids[@]}" || true
+        wait "${pids[@]}" || true # suppresses the shell's message for each process
+    } 2>/dev/null
+    if [ -n "${made:-}" ]; then
+        for layout in "$dir"/*/layout; do
+            "$repo/deploy/cluster" down --dir "${layout%/*}" >/dev/null 2>&1 || true
+        done
+        rm -rf "$dir"
+    fi
+    bench_end "$status"
+}
+trap end_servers EXIT
+
+# Creates $dir for several clusters, which end with the script.
+make_data_directory() {
+    mkdir "$dir"
+    made=yes
+}
 
 run() { # LOG COMMAND...: starts a server; its process id is in $!
     local log=$1
@@ -31,5 +55,6 @@ wait_port() { # PORT LOG: waits up to two minutes, while the most recently start
 
 build_load() { # BROKER LIBRARY...
     local here=$repo/tests/bench/brokers
-    "${CC:-gcc}" -std=gnu11 -O2 -Wall -Wextra -o "$work/load-$1" "$here/$1.c" "$here/load.c" -pthread "${@:2}"
+    "${CC:-gcc}" -std=gnu11 -O2 -Wall -Wextra -o "$work/load-$1" "$here/$1"*.c \
+        "$here"/{load,events}.c -pthread "${@:2}"
 }

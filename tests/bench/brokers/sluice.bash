@@ -1,5 +1,6 @@
 # sluice.bash: clusters with default settings, in plaintext, tiered, and for Kafka's client. The last
-# encrypts at rest but, like Apache Kafka here, has no TLS. Sourced by tests/bench/peers.
+# encrypts at rest but, like Apache Kafka here, has no TLS. The row sluice-tls is for Kafka's client
+# with TLS. Sourced by the benchmarks.
 
 sluice_up() { # ROW
     # Without core-dumps=on, only root can read how many bytes the processes wrote.
@@ -7,6 +8,7 @@ sluice_up() { # ROW
     case $1 in
     sluice-plain) settings+=(--set=tls=off --set=encryption=false) ;;
     sluice-kafka) settings+=(--set=tls=off --set=encryption=true --set=kafka=on) ;;
+    sluice-tls) settings+=(--set=kafka=on) ;;
     sluice-tiered) mkdir "$dir/store" && settings+=("--set=store-directory=$dir/store") ;;
     esac
     [ -n "${cluster:-}" ] || bench_find_cluster
@@ -26,8 +28,6 @@ sluice_up() { # ROW
     version[$1]=$("$sluice" --version)
     version[$1]=${version[$1]##* }
 }
-
-sluice_down() { "$repo/deploy/cluster" down --dir "$dir/$1" >/dev/null 2>&1; }
 
 sluice_client() ( # ROW COMMAND...: runs the command in the cluster's client environment
     set -a

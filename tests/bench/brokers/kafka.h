@@ -1,0 +1,21 @@
+/* kafka.h: what the producers and consumers of the load generator for Kafka's protocol share. */
+#ifndef TESTS_BENCH_BROKERS_KAFKA_H
+#define TESTS_BENCH_BROKERS_KAFKA_H
+
+#include <librdkafka/rdkafka.h>
+
+#include "load.h"
+
+enum { WAIT_MS = 30000, SAMPLE_EVERY = 17 };
+
+void must(rd_kafka_resp_err_t error, const char *what);
+/* Creates a Kafka client. `settings` is a NULL-terminated list of alternating names and values. */
+rd_kafka_t *dial(struct load *l, rd_kafka_type_t type, const char *const *settings);
+
+/* Reads l->records records from the start of all partitions, and prints the result. */
+void catch_up(struct load *l);
+/* Starts l->groups groups of one consumer, and returns when all have their partitions. A record
+ * is passed to load_end() when every group has received it. */
+void start_groups(struct load *l);
+
+#endif
