@@ -42,6 +42,8 @@ static void send_fetch(struct partition_read *read, const struct map_shard *shar
     m.wait_ms = read->wait_ms;
     if (read->link.in_zone) {
         m.mode = SLUICE__READ_MODE__NEARBY;
+    } else if (read->omits_records) { /* an older node returns them anyway */
+        m.mode = SLUICE__READ_MODE__WITHOUT_RECORDS;
     }
     m.accepts = BATCH_ACCEPTS_SPARSE | BATCH_ACCEPTS_ZSTD | read->accepts;
     const struct front_shard_request request = {.kind = FRAME_FETCH,
@@ -220,7 +222,11 @@ static void on_shard_fetched(struct partition_link *link, const struct front_sha
     const struct map_stream *s = partition_link_stream(link);
     const struct map_shard *shard = s != NULL ? cluster_map_shard(s, read->shard) : NULL;
     bool empty = r->code == 0 && r->body_len == 0;
-    if (shard == NULL || (empty && shard->ended)) { /* the map has changed, or the replica lags */
+    if (empty && read->omits_records &&
+        read->offset < read->base + ((const Sluice__FetchReply *)r->reply)->end_offset) {
+        read->cb(read, &(struct partition_records){.omitted = true, .start = -1, .end = -1});
+    } else if (shard == NULL ||
+               (empty && shard->ended)) { /* the map has changed, or the replica lags */
         read->from_leader = true;
         read_step(read);
     } else if (empty && ((const Sluice__FetchReply *)r->reply)->closed) {

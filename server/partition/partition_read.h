@@ -11,6 +11,7 @@ struct partition_read;
 struct partition_records {
     int code;          /* 0 or a SLUICE_E_ code */
     bool out_of_range; /* with an error: confirmed leaders have found the offset invalid (K6) */
+    bool omitted;      /* records follow, but the read has `omits_records` */
     size_t bytes;      /* as stored; 0 if no record follows the read's `offset` */
     struct stored_records records; /* it uses the lane's scratch memory */
     int64_t start, end;            /* as in kafka_offsets; -1 if the read has not revealed them */
@@ -28,6 +29,7 @@ struct partition_read {
     uint32_t accepts;   /* the Kafka codecs that `records` may have (enum batch_accepts) */
     uint32_t wait_ms;   /* for records at the end of an open shard */
     bool from_leader;   /* also set by the read if this node's replica fails */
+    bool omits_records; /* it may only report that there are some */
 
     partition_read_cb cb;
     uint32_t shard;

@@ -10,8 +10,9 @@
 
 enum {
     WATCH_MS = 5000,
-    PARKED_WATCH_MS = 20000, /* on this node only, where a long poll can be canceled */
-    WATCH_BYTES = 64 << 10,  /* small, because all of a request's long polls may end at once */
+    PARKED_WATCH_MS = 20000,    /* on this node only, where a long poll can be canceled */
+    WATCH_BYTES = 64 << 10,     /* small, because all of a request's long polls may end at once */
+    WATCH_BATCH_MAX = 32 << 10, /* reading more in vain costs more than a second request */
     STREAMS_TRACKED_MAX = 16384,
     ESTIMATE_WINDOW_BYTES = 4 << 20
 };
@@ -125,7 +126,8 @@ struct fetch_watch *fetch_watch_start(struct fetch_connection *c, const struct p
                                        .max_bytes = WATCH_BYTES,
                                        .accepts = read->accepts,
                                        .wait_ms = WATCH_MS,
-                                       .from_leader = read->from_leader},
+                                       .from_leader = read->from_leader,
+                                       .omits_records = c->largest_batch > WATCH_BATCH_MAX},
                               .connection = c,
                               .group = group};
     c->metrics->fetch_long_polls++;
@@ -204,7 +206,9 @@ void fetch_estimate_update(struct fetch_connection *c, size_t stored, size_t enc
     if (c->encoded > ESTIMATE_WINDOW_BYTES) {
         c->stored /= 2;
         c->encoded /= 2;
+        c->largest_batch -= c->largest_batch / 8;
     }
+    c->largest_batch = max_u64(c->largest_batch, encoded);
     c->stored += stored;
     c->encoded += encoded;
 }

@@ -40,6 +40,7 @@ struct fetch_connection {
     struct id_table redirects;     /* fetch_zone.c; by the shard's Raft group */
     struct fetch_session *session; /* fetch_session.h; or NULL */
     unsigned unused_sessions;      /* created since a request last had a session id */
+    size_t largest_batch;          /* of the recent ones, encoded */
 };
 
 /* Returns the state of the call's connection, and creates it if necessary. */

@@ -2,6 +2,8 @@
  * arrive, so a request never holds a shard's memory while it waits for another shard. */
 #include "server/kafka/fetch/fetch_impl.h"
 
+#include "storage/journal/batch_log.h"
+
 enum { READS_MAX = 16 }; /* of one partition, once the response has min_bytes */
 
 void fetch_partition_set_state(struct fetch_partition *p, enum fetch_partition_state state)
@@ -124,7 +126,8 @@ static int append_batch(struct fetch_partition *p, struct stored_records *record
     return code;
 }
 
-static int append_result(struct fetch_partition *p, struct partition_records *result)
+static int append_result(struct fetch_partition *p, struct partition_records *result,
+                         unsigned *batches)
 {
     struct batch_encoder *e = &p->encoder;
     if (result->bytes == 0) {
@@ -138,25 +141,31 @@ static int append_result(struct fetch_partition *p, struct partition_records *re
     int code = 0;
     while (code == 0 && stored_records_next_batch(&result->records)) {
         code = append_batch(p, &result->records);
+        ++*batches;
     }
     batch_encoder_shrink(e);
     return result->records.damaged ? SLUICE_E_CORRUPT : code;
 }
 
-/* A shard returns a limited number of batches, so small ones take several reads. */
-static bool wants_another_read(const struct fetch_partition *p)
+/* A shard returns a limited number of batches, so small ones take several reads. It returns a first
+ * batch of any size, which is decrypted in vain unless it fits. */
+static bool wants_another_read(const struct fetch_partition *p, unsigned batches)
 {
     const struct kafka_fetch *f = p->fetch;
-    return f->bytes < f->min_bytes ||
-           (p->encoder.plain_len < p->max_bytes / 2 && p->reads < READS_MAX);
+    size_t len = p->encoder.plain_len;
+    bool next_fits =
+        len == 0 || batches >= BATCH_READ_MAX || len + f->connection->largest_batch <= p->max_bytes;
+    return f->bytes < f->min_bytes || (len < p->max_bytes / 2 && p->reads < READS_MAX && next_fits);
 }
 
 static void on_partition_read(struct partition_read *read, struct partition_records *result)
 {
     struct fetch_partition *p = container_of(read, struct fetch_partition, read);
     raise_watermark(p, result->end);
-    int code = result->code != 0 ? result->code : append_result(p, result);
-    bool at_end = code == 0 && result->bytes == 0;
+    unsigned batches = 0;
+    int code =
+        result->code != 0 || result->omitted ? result->code : append_result(p, result, &batches);
+    bool at_end = code == 0 && result->bytes == 0 && !result->omitted;
     p->watch = NULL;
     fetch_partition_unreserve(p);
     if (result->start >= 0) {
@@ -171,7 +180,7 @@ static void on_partition_read(struct partition_read *read, struct partition_reco
     } else if (at_end ||
                (code == 0 && result->end >= 0 && p->encoder.next_offset >= (uint64_t)result->end)) {
         fetch_partition_set_state(p, PARTITION_AT_END);
-    } else if (code == 0 && wants_another_read(p)) {
+    } else if (result->omitted || (code == 0 && wants_another_read(p, batches))) {
         fetch_partition_set_state(p, PARTITION_QUEUED);
     } else {
         finish_partition(p); /* the next request reports any error */

@@ -263,7 +263,8 @@ void fetch_session_finish(struct kafka_fetch *f)
 bool fetch_session_stays_parked(const struct fetch_watch *w, const struct partition_records *result)
 {
     const struct fetch_connection *c = w->connection;
-    return result->code == 0 && result->bytes == 0 && result->end <= w->parked->end &&
+    return result->code == 0 && result->bytes == 0 && !result->omitted &&
+           result->end <= w->parked->end &&
            (result->start < 0 || result->start == w->parked->start) &&
            (c->session->fetch != NULL || env_now_ms(c->lane->env) < c->sent_ms + ABSENT_MS);
 }

@@ -1,5 +1,5 @@
 /* A read ahead serves only the request that it was made for, and releases its memory. */
-#include "tests/unit/server/kafka/kafka_produce_fixture.h"
+#include "tests/unit/server/kafka/kafka_session_fixture.h"
 
 enum { TOTAL = 90, VALUE_BYTES = 100000, PER_RESPONSE = 10 };
 
@@ -55,6 +55,81 @@ STORY(every_record_is_read_once)
         read += w->nodes[node].node->shared.lanes[0]->metrics.fetch_records_total;
     }
     CHECK(read == (uint64_t)4 * TOTAL);
+}
+
+static void write_sized(struct kafka_client *c, size_t bytes)
+{
+    struct test_batch b = {0};
+    add_record(&b, 0, fields_of(NULL, xcalloc(1, bytes), bytes));
+    write_to(c, 0, b);
+}
+
+static uint64_t records_read(struct world *w)
+{
+    return w->nodes[0].node->shared.lanes[0]->metrics.fetch_records_total;
+}
+
+STORY(a_batch_that_may_not_fit_is_left_for_the_next_request)
+{
+    enum { BATCHES = 8 };
+    struct kafka_client *c = open_topic(w, 1);
+    for (int i = 0; i < BATCHES; i++) {
+        write_sized(c, i % 2 == 0 ? VALUE_BYTES : VALUE_BYTES / 4);
+    }
+    struct kafka_fetch_request *q = fetch_request(c, 1, 0);
+    q->topics->partitions->partition_max_bytes = VALUE_BYTES + VALUE_BYTES / 8;
+    for (int i = 0; i < BATCHES; i++) {
+        q->topics->partitions->fetch_offset = i;
+        const struct kafka_fetch_response *r = KAFKA_CALL(c, FETCH_VERSION, q);
+        CHECK(r->responses->partitions->records.len > 0);
+    }
+    CHECK(records_read(w) == BATCHES);
+}
+
+STORY(a_long_poll_reads_large_batches_only_for_a_waiting_request)
+{
+    struct kafka_client *writer = open_topic(w, 1), *c = kafka_dial(w, 0);
+    write_sized(writer, VALUE_BYTES);
+    CHECK(fetch_at(c, 0, 0).next == 1);
+    struct kafka_fetch_request *q = fetch_request(c, 1, 10);
+    q->topics->partitions->fetch_offset = 1;
+    KAFKA_CALL(c, FETCH_VERSION, q);
+    write_sized(writer, VALUE_BYTES);
+    run_ms(w, 100);
+    CHECK(records_read(w) == 1 && fetch_at(c, 0, 1).next == 2);
+
+    q->topics->partitions->fetch_offset = 2;
+    q->max_wait_ms = 30000;
+    int32_t id = KAFKA_SEND(c, FETCH_VERSION, q);
+    run_ms(w, 100);
+    write_sized(writer, VALUE_BYTES);
+    const struct kafka_fetch_response *r = kafka_await(c, id, 20);
+    CHECK(r != NULL && r->responses->partitions->records.len > VALUE_BYTES);
+    CHECK(records_read(w) == 3);
+}
+
+STORY(large_batches_wake_a_session_on_every_node)
+{
+    enum { READERS = 4 }; /* the leader, two followers and one without a replica */
+    struct kafka_client *writer = open_topic(w, READERS);
+    struct session_consumer *s[READERS];
+    for (unsigned node = 0; node < READERS; node++) {
+        s[node] = session_open(kafka_dial(w, node), 1);
+    }
+    for (int round = 0; round < 3; round++) {
+        int32_t ids[READERS];
+        for (unsigned node = 0; node < READERS; node++) {
+            session_poll(s[node]);
+        }
+        for (unsigned node = 0; node < READERS; node++) {
+            ids[node] = KAFKA_SEND(s[node]->client, FETCH_VERSION, s[node]->next);
+        }
+        run_ms(w, 20);
+        write_sized(writer, VALUE_BYTES);
+        for (unsigned node = 0; node < READERS; node++) {
+            CHECK(session_receive(s[node], kafka_await(s[node]->client, ids[node], 200)) == 1);
+        }
+    }
 }
 
 STORY(other_requests_and_time_discard_it)
@@ -168,6 +243,9 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(every_record_is_read_once),
+        cmocka_unit_test(a_batch_that_may_not_fit_is_left_for_the_next_request),
+        cmocka_unit_test(a_long_poll_reads_large_batches_only_for_a_waiting_request),
+        cmocka_unit_test(large_batches_wake_a_session_on_every_node),
         cmocka_unit_test(other_requests_and_time_discard_it),
         cmocka_unit_test(only_prompt_clients_get_smaller_responses),
         cmocka_unit_test(a_prompt_client_has_three_responses_prepared_until_it_stops_or_seeks),
