@@ -1,8 +1,9 @@
 /* kafka.c: load generator for Kafka's protocol, using librdkafka.
  *
- * The topic has one partition per requested stream. Producers use acks=all and batch records for 5 ms, which are librdkafka's defaults. There are
- * several producers because a broker reads a connection's next request only after it has responded
- * to the previous one, and that response waits for the replicas.
+ * The topic has one partition per requested stream. Producers use acks=all and batch records for 5
+ * ms, which are librdkafka's defaults. There are several producers because a broker reads a
+ * connection's next request only after it has responded to the previous one, and that response
+ * waits for the replicas.
  *
  * With --codecs, each codec has a producer of keyed JSON events. Otherwise the records
  * are random bytes, and with --rate, one idempotent producer sends them without batching. */
@@ -163,7 +164,8 @@ static void *publish(void *arg)
 }
 
 /* Producers of events are not idempotent, because librdkafka would spin while it waits for a
- * response, and so take CPU time from the slower server. Like Java's, they have five requests in flight. */
+ * response, and so take CPU time from the slower server. Like Java's, they have five requests in
+ * flight. */
 static void open_producer(struct kafka_client *c, struct load *l, const char *codec)
 {
     const char *const bulk[] = {"queue.buffering.max.messages", "1000000", NULL};

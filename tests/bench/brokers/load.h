@@ -63,7 +63,8 @@ struct load_name {
 struct load_name load_stream(const struct load *l, unsigned n);
 
 /* Runs `publish` in one thread per publisher and prints the result. Warms up for one second after
- * the first acknowledgement (five with a rate), measures, then waits until the last record is acknowledged. */
+ * the first acknowledgement (five with a rate), measures, then waits until the last record is
+ * acknowledged. */
 void load_put(struct load *l, void *(*publish)(void *), void *const *publishers, unsigned count);
 /* Waits until the window allows n more records in flight. Returns false once the run is ending. */
 bool load_begin(struct load *l, uint64_t n);
