@@ -103,6 +103,28 @@ static void count_kafka(struct kafka_client *c, size_t record_bytes, const char 
     end_phase(fetch_phase, PHASE_RECORDS);
 }
 
+/* Each batch arrives between two requests, while the connection has a long poll. */
+static void count_following(struct kafka_client *c, struct test_batch batch, const char *phase)
+{
+    const struct kafka_api_versions_request hello = {.client_software_name = "librdkafka",
+                                                     .client_software_version = "2"};
+    struct kafka_client *reader = kafka_dial(c->w, 0);
+    KAFKA_CALL(reader, 3, &hello);
+    struct kafka_fetch_request *q = fetch_request(reader, 1, 10);
+    int64_t *offset = &q->topics->partitions->fetch_offset;
+    *offset = produce(c, batch)->base_offset + batch.count;
+    begin_phase();
+    for (unsigned n = 0; n < PHASE_RECORDS; n += batch.count, *offset += batch.count) {
+        KAFKA_CALL(reader, FETCH_VERSION, q);
+        write_to(c, 0, batch);
+        CHECK(await_agreement(c->w, TIMEOUT_MS));
+        run_ms(c->w, 10);
+        const struct kafka_fetch_response *r = KAFKA_CALL(reader, FETCH_VERSION, q);
+        CHECK(r->responses->partitions->records.len > 0);
+    }
+    end_phase(phase, PHASE_RECORDS);
+}
+
 static void count_tiering(struct kafka_client *c)
 {
     struct world *w = c->w;
@@ -168,12 +190,17 @@ static void count_sessions(struct world *w)
 
 int main(void)
 {
-    static struct world kafka, tiered, wide;
+    static struct world kafka, tiered, followed, wide;
     struct kafka_client *c = start_cluster(&kafka);
     CALLGRIND_START_INSTRUMENTATION;
     count_kafka(c, LARGE_BYTES, "kafka-put-1k", "kafka-read-1k");
     count_kafka(c, SMALL_BYTES, "kafka-put-100", "kafka-read-100");
     count_tiering(start_cluster(&tiered));
+    c = start_cluster(&followed);
+    struct test_batch batch = create_batch(LARGE_BYTES);
+    count_following(c, batch, "kafka-follow-1k");
+    batch.zstd = true;
+    count_following(c, batch, "kafka-follow-zstd");
     count_sessions(&wide);
     return 0;
 }

@@ -137,6 +137,8 @@ kafka-put-1k nodes
 kafka-put-100 nodes
 kafka-read-1k nodes
 kafka-read-100 nodes
+kafka-follow-1k nodes
+kafka-follow-zstd nodes
 tier-upload nodes
 tier-read nodes
 kafka-session-busy nodes
