@@ -73,6 +73,7 @@ def draw_chart(workloads: list[str], path: Path) -> None:
         "Sluice relative to Apache Kafka; the dots are single rounds", size="medium"
     )
     figure.savefig(path, metadata={"Date": None, "Creator": None})
+    path.write_text(path.read_text().replace(" \n", " "))
 
 
 parser = argparse.ArgumentParser(description=__doc__)
