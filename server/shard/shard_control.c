@@ -34,6 +34,7 @@ static void control_done(struct group_propose *p, int status)
     s->forgetting = false;
     if (status != 0) {
         s->close_in_flight = s->state.closed;
+        tier_entry_failed(s);
         stay_due(s);
     }
     if (s->ready && s->phase == SHARD_RUNNING) {
@@ -82,6 +83,7 @@ static bool try_propose(struct shard *s, const struct shard_entry *e)
 static void propose(struct shard *s, const struct shard_entry *e)
 {
     if (!try_propose(s, e)) {
+        tier_entry_failed(s);
         stay_due(s);
     }
 }

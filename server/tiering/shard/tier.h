@@ -33,6 +33,8 @@ void tier_close(struct lane *l);
 /* Sets the kind and body of the next entry that the leader is to propose, or returns false. Call it
  * only while no entry from an earlier call is in flight. */
 bool tier_next_entry(struct shard *s, struct shard_entry *e);
+/* Call it when one of the leader's own entries was refused or did not commit. */
+void tier_entry_failed(struct shard *s);
 
 /* The size of the batches on this replica, and approximately of those in the store. */
 uint64_t shard_local_bytes(const struct shard *s);

@@ -129,7 +129,7 @@ struct shard_tier {
     uint64_t check_ms, checked, check_to;
     uint64_t checking_to, check_budget; /* the end of the extent in flight; bytes */
     uint64_t read_from, read_ms;        /* [read_from, checking_to) was requested since read_ms */
-    bool short_of_space;
+    bool short_of_space, release_failed;
     bool unreadable;     /* an upload could not read its records, and waits for the next review */
     uint64_t release_to; /* the entry to propose; 0: none */
     uint64_t retract_to; /* the same; UINT64_MAX: none */

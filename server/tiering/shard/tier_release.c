@@ -116,7 +116,8 @@ void tier_release_review(struct shard *s)
     }
     t->release_to = 0;
     t->check_to = release_limit(s);
-    t->check_budget = BYTES_PER_RELEASE;
+    t->check_budget = t->release_failed ? EXTENT_MIN_BYTES : BYTES_PER_RELEASE;
+    t->release_failed = false;
     t->release_waiter.wake = check_extents;
     check_extents(&t->release_waiter);
 }
@@ -146,6 +147,24 @@ bool tier_release_entry(struct shard *s, struct shard_entry *e)
     return false;
 }
 
+static void cancel_release(struct shard_tier *t)
+{
+    tier_waiter_cancel(&t->release_waiter);
+    tier_check_cancel(&t->release_check);
+    t->checked = t->release_to = 0;
+}
+
+/* The store may lose an extent before the next attempt, which therefore checks again. It takes only
+ * one extent, so that a full disk does not cause large downloads at every review. */
+void tier_entry_failed(struct shard *s)
+{
+    struct shard_tier *t = s->tier;
+    if (t != NULL && t->checked > s->state.manifest.released) {
+        cancel_release(t);
+        t->release_failed = true;
+    }
+}
+
 void tier_release_retract(struct shard *s, uint64_t from)
 {
     uint64_t to = min_u64(s->tier->retract_to, from);
@@ -156,8 +175,6 @@ void tier_release_retract(struct shard *s, uint64_t from)
 
 void tier_release_stop(struct shard *s)
 {
-    tier_waiter_cancel(&s->tier->release_waiter);
-    tier_check_cancel(&s->tier->release_check);
-    s->tier->checked = s->tier->release_to = 0;
+    cancel_release(s->tier);
     s->tier->retract_to = UINT64_MAX;
 }
