@@ -13,6 +13,7 @@
 #include "server/audit/audit.h"
 #include "server/audit/audit_limit.h"
 #include "server/lane/fetch_room.h"
+#include "server/lane/shared_batches.h"
 #include "server/lane/lane_metrics.h"
 #include "server/lane/meters.h"
 #include "server/lane/node_shared.h"
@@ -136,6 +137,7 @@ struct lane {
     struct fair_pool disk_bytes;   /* other lanes than 0 count only refusals (disk_shares.c) */
     struct lane_traffic *traffic;  /* the bytes and connections of its users (traffic.h) */
     struct fair_pool activity_requests; /* lane 0: server/native/activity.h */
+    struct shared_batches shared_batches;
 };
 
 /* A replica that was removed, or is lost (recovery could not vouch for its votes): its group is never created here again, only joined under a newer generation. */

@@ -51,6 +51,7 @@ struct lane *lane_make(struct node *n, unsigned number)
         fair_pool_init(&l->job_gathers, &l->pools, "job_status_requests", JOB_GATHERS_MAX);
     }
     fetch_room_init(&l->fetch_room, &l->pools, lane_memory(l, MEMORY_FETCHES));
+    shared_batches_init(&l->shared_batches);
     fair_pool_init(&l->read_pacer.window, &l->pools, "backlog_reads", READ_WINDOW_MAX);
     fair_pool_init(&l->live_queries, &l->pools, "compacted_reads", LIVE_QUERIES_MAX);
     return l;
@@ -65,6 +66,7 @@ void lane_free(struct lane *l)
     audit_limit_deinit(&l->audit_rates);
     audit_limit_deinit(&l->audit_connects);
     fetch_room_deinit(&l->fetch_room);
+    shared_batches_evict(&l->shared_batches, 0, 0);
     fair_pool_deinit(&l->read_pacer.window);
     fair_pool_deinit(&l->live_queries);
     sluice_assert(l->subscriptions.n == 0);
@@ -540,6 +542,7 @@ void lane_map(struct lane *l, struct cluster_map *map)
 static void keyring_here(struct lane *l, void *arg)
 {
     sealer_keyring(l->sealer, arg);
+    shared_batches_evict(&l->shared_batches, 0, 0); /* their key may have been disabled */
     keyring_unref(arg);
     lane_store_update(l);
     struct shard *s;

@@ -12,6 +12,7 @@ struct memory_stats memory_stats_of_lane(const struct lane *l)
     const struct intake *in = l->intake;
     return (struct memory_stats){
         .used = {[MEMORY_NATIVE] = in->native_requests.pool.used + in->native_receiving.pool.used,
+                 [MEMORY_FETCHES] = l->shared_batches.bytes,
                  [MEMORY_KAFKA] = in->kafka_batches.pool.used + in->kafka_large.pool.used +
                                   in->kafka_fetch_sessions.used}};
 }

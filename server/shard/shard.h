@@ -120,6 +120,8 @@ struct shard {
     uint64_t written_bytes, rate_from_bytes, rate_from_ms, write_bytes_per_s;
     bool over_disk_share; /* puts of users are refused (server/node/disk_shares.c) */
     struct gate_waiter log_waiter; /* the first put of `queue` waits for its user's log memory */
+    /* The connection that has read furthest and how far; until when readers share batches. */
+    uint64_t front_reader, front_offset, sharing_until_ms;
 };
 
 struct shard_open_options {

@@ -7,6 +7,7 @@
 
 #include "proto/base.h"
 #include "proto/batch_extras.h"
+#include "proto/batch_layout.h"
 #include "server/lane/lane_pools.h"
 #include "server/shard/shard.h"
 #include "server/shard/shard_convert.h"
@@ -16,6 +17,8 @@
 enum { OPEN_HERE_BYTES = 96 << 10,  /* some 30 us, which it takes to wake a helper thread */
        READS_TURN = 8 };             /* so many that waited for room begin in a turn of the loop */
 enum { TAIL_BYTES = 64 << 10, TAIL_MS = 1000 }; /* a reader within either of the end is not paced */
+/* The lane itself decrypts shared batches, so that simultaneous readers find them. */
+enum { SHARED_READ_BYTES_MAX = 1 << 20, SHARED_AGE_MS = 2000 };
 
 _Static_assert(sizeof(struct shard_batches_read) <= FETCH_ROOM_OVERHEAD, "it is counted as overhead");
 
@@ -23,9 +26,20 @@ _Static_assert(sizeof(struct shard_batches_read) <= FETCH_ROOM_OVERHEAD, "it is 
 
 static void go_on(struct env_task *t);
 
+/* Shared batches get a share of the fetch memory that no response needs. */
+static void evict_shared(struct lane *l, uint64_t before_ms)
+{
+    const struct fair_pool *pool = &l->fetch_room.pool;
+    uint64_t unused = pool->limit - min_u64(pool->used, pool->limit);
+    shared_batches_evict(&l->shared_batches, unused / FETCH_ROOM_SHARE, before_ms);
+}
+
 /* Deferred, as a connection may end inside the call that gave something back. */
 static void room_changed(struct lane *l)
 {
+    if (l->shared_batches.bytes > 0) {
+        evict_shared(l, 0);
+    }
     l->metrics.fetch_memory_bytes = l->fetch_room.pool.used;
     l->metrics.fetch_memory_waiting = l->fetch_room.waiting;
     if (fetch_room_has_candidates(&l->fetch_room) && !l->fetch_next_turn) {
@@ -112,6 +126,7 @@ void shard_batches_tick(struct lane *l)
         b->refused(b, SLUICE_E_BUSY,
                    "the fetch memory is full of responses that other clients have not read yet");
     }
+    evict_shared(l, now - min_u64(now, SHARED_AGE_MS));
     if (fetch_room_crowded(&l->fetch_room)) {
         for (unsigned i = 0; i < l->node->n_lanes; i++) {
             lane_run(l->node->lanes[i], memory_is_short, NULL);
@@ -231,13 +246,18 @@ static void unpin_batches(struct shard_batches_read *read)
     batch_read_end(&read->read);
 }
 
-static void all_opened(struct shard_batches_read *read)
+static void end_opening(struct shard_batches_read *read)
 {
     if (read->n_opened > 0) {
         read->code = 0; /* the next read begins with the one that did not open */
     }
     read->read.next_offset = read->opened_to;
     unpin_batches(read);
+}
+
+static void all_opened(struct shard_batches_read *read)
+{
+    end_opening(read);
     shard_convert(read, read_over);
 }
 
@@ -251,6 +271,61 @@ static void open_here(struct shard_batches_read *read)
         read->code = shard_open_batch(read->owner->shard, jr->data, jr->place.len, read->opened_to, at, &len, &read->why);
     } while (took_batch(read, at, len));
     all_opened(read);
+}
+
+/* Notes the read. Returns true if several connections read the shard's recent batches. */
+static bool has_several_readers(const struct shard_batches_read *read)
+{
+    struct shard *s = read->owner->shard;
+    const struct batch_read *r = &read->read;
+    const uint8_t *first = r->reads[0].data;
+    uint64_t recent_until_ms = get_u64(first + POS_TIME_MS) + SHARED_AGE_MS;
+    if (r->offset >= s->front_offset) {
+        s->front_reader = read->owner->connection;
+        s->front_offset = r->next_offset;
+    } else if (s->front_reader != read->owner->connection) {
+        s->sharing_until_ms = max_u64(s->sharing_until_ms, recent_until_ms);
+    }
+    uint64_t until_ms = min_u64(s->sharing_until_ms, recent_until_ms);
+    return until_ms > 0 && env_wall_ms(s->lane->env) < until_ms;
+}
+
+/* Sets *out to a reference to the read's next batch. After an error, that may be NULL. */
+static int find_or_decrypt(struct shard_batches_read *read, struct shared_batch **out, size_t *len)
+{
+    struct shard *s = read->owner->shard;
+    struct lane *l = s->lane;
+    const struct journal_read *jr = &read->read.reads[read->n_opened];
+    *out = shared_batches_find(&l->shared_batches, jr->data);
+    if (*out != NULL) {
+        *len = get_u32((*out)->data + POS_TOTAL_LEN);
+        return check_opened(s, (*out)->data, *len, read->opened_to, &read->why);
+    }
+    *out = shared_batch_create(jr->data, jr->place.len);
+    if (*out == NULL) {
+        return SLUICE_E_MEMORY;
+    }
+    int code = shard_open_batch(s, jr->data, jr->place.len, read->opened_to, (*out)->data, len,
+                                &read->why);
+    if (code == 0) {
+        shared_batches_add(&l->shared_batches, *out, env_now_ms(l->env));
+    }
+    return code;
+}
+
+static void open_shared(struct shard_batches_read *read)
+{
+    struct shared_batch *batch;
+    size_t len = 0;
+    read->shared = true;
+    do {
+        read->code = find_or_decrypt(read, &batch, &len);
+    } while (took_batch(read, batch != NULL ? batch->data : NULL, len));
+    if (read->code != 0) {
+        shared_batch_release(batch);
+    }
+    end_opening(read);
+    read_over(read);
 }
 
 /* A large read: two helper threads decrypt it, each its part, while the lane does other things. */
@@ -387,6 +462,12 @@ static void read_finished(struct shard_batches_read *read)
         read_over(read);
         return;
     }
+    bool unchanged = plan == SHARD_CONVERT_NOTHING && !read->owner->strip_extras;
+    if (copy && read->all_sealed && unchanged && bytes <= SHARED_READ_BYTES_MAX &&
+        has_several_readers(read)) {
+        open_shared(read);
+        return;
+    }
     read->opened = malloc(bytes);
     if (read->opened == NULL) {
         read->code = SLUICE_E_MEMORY;
@@ -493,7 +574,7 @@ enum shard_batches_begun shard_batches_read(struct shard_batches *b, uint64_t co
     read->stored = stored;
     read->n = read->n_opened = 0;
     read->bytes = read->stripped = 0;
-    read->partial = false;
+    read->partial = read->shared = false;
     read->opened = NULL;
     read->code = 0;
     read->why = NULL;
@@ -563,6 +644,9 @@ void shard_batches_end(struct shard_batches *b)
     b->read = NULL;
     if (read != NULL) {
         unpin_batches(read);
+        for (unsigned i = 0; read->shared && i < read->n; i++) {
+            shared_batch_release(container_of(read->iov[i].iov_base, struct shared_batch, data));
+        }
         free(read->opened);
         free(read);
     }

@@ -41,6 +41,7 @@ struct shard_batches_read {
     int code;                            /* why the first one did not open */
     const char *why;
     struct backlog_read paced;
+    bool shared;                         /* each piece of `iov` is a shared_batch's data */
 };
 
 /* One reader's. Zeroed at first, but for shard and the callbacks. */

@@ -14,6 +14,7 @@ enum {
     QUIET_FETCHES = 40,     /* of 500 ms, so that every long poll is renewed */
     BUSY_FETCHES = 600,     /* spread the node's periodic work evenly */
     FULL_FETCHES = 40,
+    GROUPS = 5,
     TIMEOUT_MS = 60000
 };
 
@@ -103,24 +104,38 @@ static void count_kafka(struct kafka_client *c, size_t record_bytes, const char 
     end_phase(fetch_phase, PHASE_RECORDS);
 }
 
-/* Each batch arrives between two requests, while the connection has a long poll. */
-static void count_following(struct kafka_client *c, struct test_batch batch, const char *phase)
+static struct kafka_client *connect_consumer(struct world *w)
 {
     const struct kafka_api_versions_request hello = {.client_software_name = "librdkafka",
                                                      .client_software_version = "2"};
-    struct kafka_client *reader = kafka_dial(c->w, 0);
+    struct kafka_client *reader = kafka_dial(w, 0);
     KAFKA_CALL(reader, 3, &hello);
-    struct kafka_fetch_request *q = fetch_request(reader, 1, 10);
+    return reader;
+}
+
+/* Each batch arrives between two requests, while the connections have long polls. */
+static void count_following(struct kafka_client *c, struct test_batch batch, unsigned n_readers,
+                            const char *phase)
+{
+    struct kafka_client *readers[GROUPS];
+    for (unsigned i = 0; i < n_readers; i++) {
+        readers[i] = connect_consumer(c->w);
+    }
+    struct kafka_fetch_request *q = fetch_request(readers[0], 1, 10);
     int64_t *offset = &q->topics->partitions->fetch_offset;
     *offset = produce(c, batch)->base_offset + batch.count;
     begin_phase();
     for (unsigned n = 0; n < PHASE_RECORDS; n += batch.count, *offset += batch.count) {
-        KAFKA_CALL(reader, FETCH_VERSION, q);
+        for (unsigned i = 0; i < n_readers; i++) {
+            KAFKA_CALL(readers[i], FETCH_VERSION, q);
+        }
         write_to(c, 0, batch);
         CHECK(await_agreement(c->w, TIMEOUT_MS));
         run_ms(c->w, 10);
-        const struct kafka_fetch_response *r = KAFKA_CALL(reader, FETCH_VERSION, q);
-        CHECK(r->responses->partitions->records.len > 0);
+        for (unsigned i = 0; i < n_readers; i++) {
+            const struct kafka_fetch_response *r = KAFKA_CALL(readers[i], FETCH_VERSION, q);
+            CHECK(r->responses->partitions->records.len > 0);
+        }
     }
     end_phase(phase, PHASE_RECORDS);
 }
@@ -198,9 +213,12 @@ int main(void)
     count_tiering(start_cluster(&tiered));
     c = start_cluster(&followed);
     struct test_batch batch = create_batch(LARGE_BYTES);
-    count_following(c, batch, "kafka-follow-1k");
+    count_following(c, batch, 1, "kafka-follow-1k");
     batch.zstd = true;
-    count_following(c, batch, "kafka-follow-zstd");
+    count_following(c, batch, 1, "kafka-follow-zstd");
+    count_following(c, batch, GROUPS, "kafka-groups-zstd");
+    batch.zstd = false;
+    count_following(c, batch, GROUPS, "kafka-groups-1k");
     count_sessions(&wide);
     return 0;
 }

@@ -139,6 +139,8 @@ kafka-read-1k nodes
 kafka-read-100 nodes
 kafka-follow-1k nodes
 kafka-follow-zstd nodes
+kafka-groups-1k nodes
+kafka-groups-zstd nodes
 tier-upload nodes
 tier-read nodes
 kafka-session-busy nodes
