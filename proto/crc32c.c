@@ -217,8 +217,22 @@ static const uint32_t over[32] = {
     0xd289cabe, 0xe94ca9bc, 0x05b74f3f, 0xa51e1f42, 0x40000000, 0x20000000, 0x08000000, 0x00800000,
 };
 
+#ifdef __x86_64__
+__attribute__((target("sse4.2,pclmul"))) static uint32_t times_by_instruction(uint32_t a,
+                                                                              uint32_t b)
+{
+    uint64_t product = multiply(a, b) << 1;
+    return _mm_crc32_u32(0, (uint32_t)product) ^ (uint32_t)(product >> 32);
+}
+#endif
+
 static uint32_t times(uint32_t a, uint32_t b)
 {
+#ifdef __x86_64__
+    if (__builtin_cpu_supports("sse4.2") && __builtin_cpu_supports("pclmul")) {
+        return times_by_instruction(a, b);
+    }
+#endif
     uint32_t product = 0;
     for (; a != 0; a <<= 1) {
         product ^= b & -(a >> 31);

@@ -127,6 +127,9 @@ struct front_shard_result {
     unsigned n_body;
     size_t body_len;
     bool authenticated; /* this node has just decrypted all of the body, which verifies it */
+    /* NULL, or the owner's pointer to one allocation that has all of the body, which may be NULL
+     * too. The callback can take the allocation by clearing that pointer. */
+    uint8_t **body_owner;
 };
 
 typedef void (*front_shard_cb)(const struct front_shard_result *result, void *user);

@@ -90,8 +90,10 @@ static void read_local_reply(struct front_shard_call *call, const struct request
         call->result.body = r->body;
         call->result.n_body = r->body_len > 0 ? r->n_body : 0;
         call->result.body_len = r->body_len;
-        call->result.authenticated =
-            r->kind == FRAME_FETCH && r->body_len > 0 && r->u.fetch.batches.read->all_sealed;
+        if (r->kind == FRAME_FETCH && r->body_len > 0) {
+            call->result.authenticated = r->u.fetch.batches.read->all_sealed;
+            call->result.body_owner = &r->u.fetch.batches.read->opened;
+        }
         set_reply(call, message, len);
         return;
     }

@@ -195,6 +195,7 @@ static void deliver_from_shard(struct partition_read *read, const struct map_sha
                                        .records = {.pieces = r->body,
                                                    .n_pieces = r->n_body,
                                                    .authenticated = r->authenticated,
+                                                   .owner = r->body_owner,
                                                    .from = read->offset,
                                                    .base = read->base,
                                                    .scratch = &l->scratch,

@@ -40,6 +40,7 @@ struct stored_records {
     const struct iovec *pieces; /* each holds whole batches */
     unsigned n_pieces;
     bool authenticated; /* decryption has verified the bodies, so their checksums are skipped */
+    uint8_t **owner;    /* optional; see front_shard_result.body_owner */
     uint64_t from;      /* records before this Kafka offset are skipped */
     uint64_t base;      /* of the shard, unless `in_copy` */
     bool in_copy;

@@ -3,6 +3,7 @@
 
 #include <endian.h>
 
+#include "proto/batch_layout.h"
 #include "proto/crc32c.h"
 #include "proto/error.h"
 #include "proto/util/varint.h"
@@ -11,6 +12,7 @@
 
 enum { GZIP_INPUT_MAX = 512 << 10 };    /* of one response's partition; it takes the lane 10 ms */
 enum { SOURCE_CODEC_INPUT_MIN = 1024 }; /* less is not worth the start of a compressor */
+enum { CRC_REUSE_BYTES_MIN = 2048 };    /* fewer bytes are quicker to checksum again */
 enum { RECORD_OVERHEAD_MAX = 1 + VARINT_BYTES_MAX + 5 * 5 }; /* attributes, time and five int32 */
 
 struct batch_summary {
@@ -19,9 +21,12 @@ struct batch_summary {
     uint32_t count;
     uint16_t attributes;
     enum kafka_codec codec; /* with which the records are still to be compressed */
+    /* If set, the checksums of a stored body that ends with the records, and of its prefix. */
+    bool has_crc;
+    uint32_t body_crc, prefix_crc;
 };
 
-bool batch_encoder_reserve(struct batch_encoder *e, size_t n)
+static bool reserve_output(struct batch_encoder *e, size_t n)
 {
     if (n <= e->capacity - e->len) {
         return true;
@@ -33,6 +38,37 @@ bool batch_encoder_reserve(struct batch_encoder *e, size_t n)
         e->capacity = capacity;
     }
     return data != NULL;
+}
+
+/* Returns the end of the last batch if all are in Kafka's format, and otherwise NULL. This node
+ * has decrypted or built them, so their lengths are valid. */
+static const uint8_t *find_end_of_kafka_batches(const struct stored_records *records)
+{
+    const uint8_t *end = NULL;
+    for (unsigned i = 0; i < records->n_pieces; i++) {
+        const uint8_t *batch = records->pieces[i].iov_base;
+        end = batch + records->pieces[i].iov_len;
+        for (; batch < end; batch += get_u32(batch + POS_TOTAL_LEN)) {
+            if (batch[POS_CODEC] < BATCH_KAFKA_PLAIN) {
+                return NULL;
+            }
+        }
+    }
+    return end;
+}
+
+/* A batch in Kafka's format only gets a shorter header, so it can be encoded in place. */
+bool batch_encoder_prepare(struct batch_encoder *e, struct stored_records *records, size_t expected)
+{
+    bool can_take = e->data == NULL && records->owner != NULL && *records->owner != NULL;
+    const uint8_t *end = can_take ? find_end_of_kafka_batches(records) : NULL;
+    if (end == NULL) {
+        return reserve_output(e, expected + expected / 8);
+    }
+    e->data = *records->owner;
+    e->capacity = (size_t)(end - e->data);
+    *records->owner = NULL;
+    return true;
 }
 
 void batch_encoder_shrink(struct batch_encoder *e)
@@ -102,6 +138,17 @@ static size_t compress_records(enum kafka_codec codec, uint8_t *records, size_t 
     return n;
 }
 
+static uint32_t compute_crc(const struct batch_summary *b, const uint8_t *batch, size_t len)
+{
+    if (!b->has_crc || len < CRC_REUSE_BYTES_MIN) {
+        return crc32c(0, batch + AT_ATTRIBUTES, len - AT_ATTRIBUTES);
+    }
+    /* The checksum is linear, so only the difference between the two prefixes matters. */
+    uint32_t difference =
+        crc32c(0, batch + AT_ATTRIBUTES, HEADER_SIZE - AT_ATTRIBUTES) ^ b->prefix_crc;
+    return crc32c_join(difference, b->body_crc, len - HEADER_SIZE);
+}
+
 static void finish_batch(struct batch_encoder *e, const struct batch_summary *b, size_t plain_len)
 {
     uint8_t *p = e->data + e->len;
@@ -120,7 +167,7 @@ static void finish_batch(struct batch_encoder *e, const struct batch_summary *b,
     put_u64(p + AT_BASE_TIMESTAMP, htobe64((uint64_t)b->first_ms));
     put_u64(p + AT_MAX_TIMESTAMP, htobe64((uint64_t)b->max_ms));
     put_u32(p + AT_COUNT, htobe32(b->count));
-    put_u32(p + AT_CRC, htobe32(crc32c(0, p + AT_ATTRIBUTES, len - AT_ATTRIBUTES)));
+    put_u32(p + AT_CRC, htobe32(compute_crc(b, p, len)));
     e->len += len;
     e->plain_len += plain_len;
     e->largest_plain_len = max_u64(e->largest_plain_len, plain_len);
@@ -140,7 +187,7 @@ static int pass_kafka_batch(struct batch_encoder *e, const struct stored_records
     if (HEADER_SIZE + k.len > limit || (e->len > 0 && first < e->next_offset)) {
         return SLUICE_E_TOO_LARGE;
     }
-    if (!batch_encoder_reserve(e, HEADER_SIZE + k.len)) {
+    if (!reserve_output(e, HEADER_SIZE + k.len)) {
         return SLUICE_E_MEMORY;
     }
     const struct batch_summary b = {
@@ -149,8 +196,11 @@ static int pass_kafka_batch(struct batch_encoder *e, const struct stored_records
         .first_ms = k.base_timestamp_ms,
         .max_ms = k.append_time ? (int64_t)h->time_ms : k.max_timestamp_ms,
         .count = h->record_count,
+        .has_crc = true,
+        .prefix_crc = crc32c(0, k.records - KAFKA_BATCH_PREFIX, KAFKA_BATCH_PREFIX),
+        .body_crc = h->body_crc,
         .attributes = (uint16_t)(k.codec | (k.append_time ? LOG_APPEND_TIME : 0))};
-    memcpy(e->data + e->len + HEADER_SIZE, k.records, k.len);
+    memmove(e->data + e->len + HEADER_SIZE, k.records, k.len);
     finish_batch(e, &b, HEADER_SIZE + k.len);
     return 0;
 }
@@ -177,7 +227,7 @@ int batch_encoder_add(struct batch_encoder *e, struct stored_records *records, s
     }
     const struct batch_header *h = &records->reader.header;
     size_t overhead = (size_t)h->record_count * (RECORD_OVERHEAD_MAX - BATCH_RECORD_HEADER);
-    if (!batch_encoder_reserve(e, overhead + HEADER_SIZE + h->raw_len + h->extras_len)) {
+    if (!reserve_output(e, overhead + HEADER_SIZE + h->raw_len + h->extras_len)) {
         return SLUICE_E_MEMORY;
     }
     struct batch_summary b = {.first_offset = r.offset,
@@ -221,7 +271,7 @@ int batch_encoder_add_gap(struct batch_encoder *e, uint64_t next_offset, size_t 
     if (limit < len) {
         return SLUICE_E_TOO_LARGE;
     }
-    if (!batch_encoder_reserve(e, len)) {
+    if (!reserve_output(e, len)) {
         return SLUICE_E_MEMORY;
     }
     memcpy(e->data + e->len + HEADER_SIZE, marker, sizeof marker);

@@ -26,8 +26,11 @@ struct batch_encoder {
     size_t gzip_input;        /* bytes that it has compressed with gzip */
 };
 
-/* Makes space for n more bytes. It is optional, and returns false if memory is short. */
-bool batch_encoder_reserve(struct batch_encoder *e, size_t n);
+/* Prepares for unread records that may need about `expected` bytes. The encoder may take their
+ * buffer and overwrite it, so until the last of them is added, no other call is allowed. It is
+ * optional, and returns false if memory is short. */
+bool batch_encoder_prepare(struct batch_encoder *e, struct stored_records *records,
+                           size_t expected);
 /* Frees unused space if there is much of it. */
 void batch_encoder_shrink(struct batch_encoder *e);
 /* Appends the remaining records of the current stored batch, if it has any. Returns 0, TOO_LARGE if

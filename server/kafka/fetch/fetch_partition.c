@@ -137,7 +137,7 @@ static int append_result(struct fetch_partition *p, struct partition_records *re
     size_t expected =
         result->bytes > p->read.max_bytes / 2 ? min_u64(p->reserved, p->max_bytes) : 0;
     expected = max_u64(expected, result->bytes);
-    (void)batch_encoder_reserve(e, expected + expected / 8);
+    (void)batch_encoder_prepare(e, &result->records, expected);
     int code = 0;
     while (code == 0 && stored_records_next_batch(&result->records)) {
         code = append_batch(p, &result->records);

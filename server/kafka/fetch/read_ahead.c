@@ -129,7 +129,7 @@ static void on_read_ahead(struct partition_read *read, struct partition_records 
     struct read_ahead *a = container_of(read, struct read_ahead, read);
     struct batch_encoder *e = &a->encoder;
     bool more = result->code == 0 && result->bytes > 0 && result->end >= 0 &&
-                batch_encoder_reserve(e, a->limit + a->limit / 8);
+                batch_encoder_prepare(e, &result->records, a->limit);
     while (more && stored_records_next_batch(&result->records)) {
         more = batch_encoder_add(e, &result->records, a->limit - e->plain_len) == 0;
     }

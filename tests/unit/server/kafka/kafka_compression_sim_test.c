@@ -1,7 +1,7 @@
 /* Compression from the producer to every kind of reader: what is passed on, what is converted, the
  * size limits, and the feature level. Nothing is freed. */
 #include "tests/unit/server/kafka/kafka_admin_fixture.h"
-#include "tests/unit/server/kafka/kafka_fetch_fixture.h"
+#include "tests/unit/server/kafka/kafka_compaction_fixture.h"
 
 #include "client/sluice.h"
 #include "server/codec/kafka_codec.h"
@@ -132,6 +132,52 @@ STORY(known_clients_get_the_producers_bytes_from_every_node)
     node_down(w, c->node, SIM_CRASH_KILL);
     check_passed(dial_software(w, await_leader(w, c->node), "librdkafka"), 100, 100, second);
     check_released_reader(w, 7, 200);
+}
+
+/* Responses of Kafka's format alone are encoded in place. Native batches, which grow, are not. */
+STORY(responses_with_many_batches_of_either_format_are_intact)
+{
+    enum { BATCHES = 90, MIXED_FROM = 70, COUNT = 10 };
+    struct kafka_client *c = open_topic(w, 1);
+    for (unsigned i = 0; i < BATCHES; i++) {
+        size_t bytes = i >= MIXED_FROM && i % 3 == 0 ? 8 : 1000 + 37 * i;
+        write_to(c, 0, uncompressed(documents(i * COUNT, COUNT, bytes)));
+    }
+    CHECK(stored_codec(w, 0) == BATCH_KAFKA_PLAIN);
+    run_ms(w, 5000);
+    CHECK(log_counts_to(dial_software(w, 0, JAVA), BATCHES * COUNT));
+    CHECK(metrics_of(w, 0)->batches_converted_total == 0);
+}
+
+STORY(readers_share_decrypted_batches_until_the_key_is_disabled)
+{
+    enum { READERS = 5, BATCHES = 10, COUNT = 20 };
+    struct kafka_client *c = open_topic(w, 1), *readers[READERS];
+    Sluice__KeyChange disable = SLUICE__KEY_CHANGE__INIT;
+    disable.kind = SLUICE__KEY_CHANGE__KIND__DISABLE;
+    disable.key = create_key(dial(w, 0));
+    set_stream_key(w, disable.key);
+    run_ms(w, 2000);
+    const struct shared_batches *shared = &shard_on(w, 0)->lane->shared_batches;
+    for (unsigned i = 0; i < READERS; i++) {
+        readers[i] = dial_software(w, 0, JAVA);
+    }
+    for (unsigned first = 0; first < BATCHES * COUNT; first += COUNT) {
+        const struct test_batch b = uncompressed(documents(first, COUNT, 1000));
+        write_to(c, 0, b);
+        for (unsigned i = 0; i < READERS; i++) {
+            CHECK((shared->bytes == 0) == (first % (BATCHES / 2 * COUNT) == 0 && i < 2));
+            check_passed(readers[i], first, first, b);
+        }
+        run_ms(w, first + COUNT == BATCHES / 2 * COUNT ? 4000 : 0); /* they expire */
+    }
+    CHECK(metrics_of(w, 0)->seal.opened == BATCHES + 2);
+    check_released_reader(w, (BATCHES - 1) * COUNT, BATCHES * COUNT);
+    CHECK(request_code(dial(w, 0), FRAME_KEY_CHANGE, &disable) == 0);
+    run_ms(w, 200);
+    CHECK(fetch_at(readers[0], 0, (BATCHES - 1) * COUNT).error ==
+          KAFKA_E_TOPIC_AUTHORIZATION_FAILED);
+    CHECK(shared->bytes == 0);
 }
 
 STORY(compression_survives_the_object_store)
@@ -495,6 +541,8 @@ int main(int argc, char **argv)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(known_clients_get_the_producers_bytes_from_every_node),
+        cmocka_unit_test(responses_with_many_batches_of_either_format_are_intact),
+        cmocka_unit_test(readers_share_decrypted_batches_until_the_key_is_disabled),
         cmocka_unit_test(compression_survives_the_object_store),
         cmocka_unit_test(a_large_batch_survives_restarts_and_a_restore),
         cmocka_unit_test(deleted_records_of_a_batch_are_not_sent),
