@@ -88,6 +88,29 @@ static void *make_plain(size_t *n)
     return out;
 }
 
+static void test_zone_reads(void **state)
+{
+    (void)state;
+    uint8_t bytes[64];
+    Sluice__Hello hello = SLUICE__HELLO__INIT;
+    hello.zone = (char *)"z2";
+    size_t n = sluice__hello__pack(&hello, bytes);
+    Sluice__Fetch fetch = SLUICE__FETCH__INIT;
+    fetch.mode = SLUICE__READ_MODE__WITHOUT_RECORDS;
+    n += sluice__fetch__pack(&fetch, bytes + n);
+    fetch.mode = SLUICE__READ_MODE__CHARGE;
+    n += sluice__fetch__pack(&fetch, bytes + n);
+    fetch.mode = SLUICE__READ_MODE__NEARBY;
+    fetch.min_end = 300;
+    n += sluice__fetch__pack(&fetch, bytes + n);
+    Sluice__Subscribe subscribe = SLUICE__SUBSCRIBE__INIT;
+    subscribe.part = SLUICE__SUBSCRIBE__PART__CLAIM;
+    n += sluice__subscribe__pack(&subscribe, bytes + n);
+    subscribe.part = SLUICE__SUBSCRIBE__PART__FEED;
+    n += sluice__subscribe__pack(&subscribe, bytes + n);
+    assert_golden("zone_reads", bytes, n);
+}
+
 static void test_frames(void **state)
 {
     (void)state;
@@ -259,6 +282,7 @@ int main(void)
         cmocka_unit_test(test_sealed_batch),
         cmocka_unit_test(test_lz4_batch),
         cmocka_unit_test(test_seqno),
+        cmocka_unit_test(test_zone_reads),
         cmocka_unit_test(test_readme_shows_the_golden_files),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
