@@ -163,5 +163,7 @@ const char *lane_get_zone(const struct lane *l)
 {
     const struct map_node *own =
         l->map != NULL ? cluster_map_node(l->map, l->node->identity.node_id) : NULL;
-    return own != NULL && own->zone[0] != '\0' ? own->zone : l->node->settings.zone;
+    /* After a restart with a new setting, the map still has the previous zone for a moment. */
+    const char *configured = l->node->settings.zone;
+    return configured[0] == '\0' && own != NULL ? own->zone : configured;
 }

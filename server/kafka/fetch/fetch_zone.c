@@ -49,7 +49,7 @@ static const struct map_node *find_broker_in_zone(const struct kafka_call *call,
         const struct map_node *node = cluster_map_node(call->lane->map, shard->replicas[i].node);
         if (node != NULL && strcmp(node->zone, request->rack_id) == 0 &&
             !shard->replicas[i].joining && node->state == NODE_ALIVE &&
-            kafka_node_is_broker(call, node)) {
+            node->id != call->lane->node->identity.node_id && kafka_node_is_broker(call, node)) {
             return node;
         }
     }
