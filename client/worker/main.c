@@ -68,7 +68,8 @@ int main(int argc, char **argv)
         err_set(err, "invalid endpoints, ca, cert or key: %s", sluice_error_text(code));
         return fail_settings(err);
     }
-    worker_log("info", "worker", "%s starting; endpoints: %s", w.name, settings.endpoints);
+    worker_log("info", "worker", "%s starting; endpoints: %s%s%s", w.name, settings.endpoints,
+               settings.zone[0] != '\0' ? "; zone: " : "", settings.zone);
     struct worker_work *work = worker_work_open(&w);
     const struct timespec pause = {.tv_sec = 1};
     do {

@@ -41,7 +41,8 @@ tls:
     issuerRef: {}      # issuer that signs the CAs. If empty, the chart creates a self-signed one
   hosts: []            # additional host names and addresses that clients use to reach the nodes
 
-# Spreads each shard's replicas across zones. Requires permission to read Kubernetes node labels.
+# Spreads each shard's replicas across zones, and makes workers read in their own zone.
+# Requires permission to read Kubernetes node labels.
 rackAwareness:
   enabled: true
   nodeLabel: topology.kubernetes.io/zone

@@ -32,6 +32,8 @@ refused() { ! render "$@" >/dev/null; }
 check "helm lint" exits 0 "$helm" lint --strict "$chart"
 fits "the defaults"
 fits "one node in plain text" --set replicaCount=1,tls.enabled=false,worker.replicaCount=0,rackAwareness.enabled=false
+fits "a worker in plain text" --set tls.enabled=false
+fits "a worker without zones" --set rackAwareness.enabled=false
 cat >"$work/all.yaml" <<'END'
 replicaCount: 5
 settings: {memory: 4294967296, account: 123456789012, log-format: json, stop-timeout-ms: 60000, rebalance: false}

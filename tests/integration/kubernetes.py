@@ -72,7 +72,10 @@ assert {number: state[0] for number, state in states.items()} == {
 }, states
 assert sorted(state[2] for state in states.values()) == ["zone-a", "zone-b", "zone-c"], states
 ok("three nodes form a cluster, each in the zone of its host")
-kube.create("Deployment", "sluice-worker", 0)
+kube.create("Deployment", "sluice-worker", 2)
+worker_log = work / "logs/sluice-worker-2.worker"
+worker_log.touch()
+wait_for("the worker has its host's zone", 30, lambda: "zone: zone-c" in worker_log.read_text())
 sluice("stream", "create", "orders", "--shards", "6")
 
 # ---- producers, in a pod of their own ------------------------------------------------------------

@@ -41,7 +41,7 @@ grep -q 'setting replicas: 0 is not' <<<"$said" || fail "deploy/sluice.conf is n
 # The chart takes every setting but those that it sets itself, and a configuration file's path. What it does not know is refused as misspelt.
 schema=$root/deploy/kubernetes/values.schema.json
 chart_takes() { jq -r "$1.properties | keys[]" "$schema" | sort; }
-names() { "$1" --help | sed -n '/^Settings:/,$s/^  --\([a-z-]*\) .*/\1/p'; }
+names() { "$1" --help | sed -n '/^Settings:/,$s/^  --\([a-z0-9-]*\) .*/\1/p'; }
 own='node-id|data|listen|kinesis|kafka|kafka-advertise|admin|cluster|join|zone|tls|auth|tls-cert|tls-key|tls-ca|tls-clients-ca'
 diff <(chart_takes .properties.settings) <({ names "$sluiced" | grep -vxE "$own"; echo config; } | sort) || fail "values.schema.json has other settings of nodes (<) than sluiced (>)"
 diff <(chart_takes .properties.worker.properties.settings) <(names "${sluiced%/*}/sluice-worker" | sort) || fail "values.schema.json has other settings of workers (<) than sluice-worker (>)"

@@ -71,3 +71,14 @@ state_of() {
 
 # Prints this pod's address for Kafka clients, if the chart's values specify one.
 kafka_address() { printf '%s\n' "${KAFKA_ADVERTISE:-}" | sed "s/{pod}/${POD_NAME##*-}/g"; }
+
+# Writes the zone of this pod's machine to $run/zone. Without a zone, the file is empty.
+save_zone() {
+    : >"$run/zone"
+    [ -n "$ZONE_LABEL" ] || return 0
+    if ! api GET "/api/v1/nodes/$KUBERNETES_NODE?pretty=true" >"$run/labels"; then
+        log "cannot read the zone label of $KUBERNETES_NODE: $(cat "$run/answer")"
+        exit 1
+    fi
+    sed -n "s|^ *\"$ZONE_LABEL\": \"\([^\"]*\)\".*|\1|p" "$run/labels" | head -n 1 >"$run/zone"
+}

@@ -8,14 +8,7 @@ kafka=$(kafka_address)
 certificate node "$number" "$POD_NAME.$HEADLESS,$HOSTS${kafka:+,${kafka%:*}}"
 certificate user admin --account "$ACCOUNT"
 
-: >"$run/zone"
-if [ -n "$ZONE_LABEL" ]; then
-    if ! api GET "/api/v1/nodes/$KUBERNETES_NODE?pretty=true" >"$run/labels"; then
-        log "cannot read the zone label of $KUBERNETES_NODE: $(cat "$run/answer")"
-        exit 1
-    fi
-    sed -n "s|^ *\"$ZONE_LABEL\": \"\([^\"]*\)\".*|\1|p" "$run/labels" | head -n 1 >"$run/zone"
-fi
+save_zone
 
 # A node that the cluster does not list is new or was removed. Only nodes without replicas can be
 # removed, so any data left on the volume is obsolete and would prevent the node from rejoining.

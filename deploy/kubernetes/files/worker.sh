@@ -1,5 +1,8 @@
-# Init container of a worker: creates its user, with permission to run jobs, and its certificate.
+# Init container of a worker: determines its zone, and creates its user, with permission to run
+# jobs, and its certificate.
 . /scripts/lib.sh
+save_zone
+[ "$TLS" = true ] || exit 0
 certificate user admin --account "$ACCOUNT"
 until sluice cluster status >/dev/null 2>&1; do
     sleep 1

@@ -10,6 +10,14 @@ metadata:
 automountServiceAccountToken: false
 {{- if .Values.rackAwareness.enabled }}
 ---
+# Workers have their own account, because the nodes' account may have access to the object store.
+apiVersion: v1
+kind: ServiceAccount
+metadata:
+  name: {{ $name }}-worker
+  labels: {{- include "sluice.labels" . | nindent 4 }}
+automountServiceAccountToken: false
+---
 # Permission to read Kubernetes nodes, whose labels name the zones.
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRole
@@ -27,4 +35,5 @@ metadata:
 roleRef: {apiGroup: rbac.authorization.k8s.io, kind: ClusterRole, name: {{ .Release.Namespace }}-{{ $name }}-zones}
 subjects:
   - {kind: ServiceAccount, name: {{ $name }}, namespace: {{ .Release.Namespace }}}
+  - {kind: ServiceAccount, name: {{ $name }}-worker, namespace: {{ .Release.Namespace }}}
 {{- end }}

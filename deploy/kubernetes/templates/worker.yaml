@@ -15,6 +15,9 @@ spec:
       labels: {{- include "sluice.selector" . | nindent 8 }}
         app.kubernetes.io/component: worker
     spec:
+      {{- if .Values.rackAwareness.enabled }}
+      serviceAccountName: {{ $name }}-worker
+      {{- end }}
       automountServiceAccountToken: false
       enableServiceLinks: false
       terminationGracePeriodSeconds: 960 # a running call of a function may last 15 minutes
@@ -22,21 +25,22 @@ spec:
       {{- with .Values.imagePullSecrets }}
       imagePullSecrets: {{- toYaml . | nindent 8 }}
       {{- end }}
-      {{- if .Values.tls.enabled }}
       initContainers:
         - name: prepare
           image: {{ include "sluice.image" . }}
           imagePullPolicy: {{ .Values.image.pullPolicy }}
           command: [sh, /scripts/worker.sh]
           securityContext: {{ include "sluice.security" . }}
-          env: {{- include "sluice.env" . | nindent 12 }}
+          env:
+            - {name: KUBERNETES_NODE, valueFrom: {fieldRef: {fieldPath: spec.nodeName}}}
+            - {name: ZONE_LABEL, value: {{ .Values.rackAwareness.enabled | ternary .Values.rackAwareness.nodeLabel "" | quote }}}
+            {{- include "sluice.env" . | nindent 12 }}
           volumeMounts: {{- include "sluice.mounts" . | nindent 12 }}
-      {{- end }}
       containers:
         - name: worker
           image: {{ .Values.worker.image.repository }}:{{ .Values.worker.image.tag | default .Chart.AppVersion }}
           imagePullPolicy: {{ .Values.worker.image.pullPolicy | default .Values.image.pullPolicy }}
-          command: [sluice-worker]
+          command: [sh, -c, 'read -r SLUICE_ZONE </run/sluice/zone; export SLUICE_ZONE; exec sluice-worker']
           securityContext: {{ include "sluice.security" . }}
           env:
             - {name: SLUICE_WORKER_ENDPOINTS, value: "{{ $name }}.{{ .Release.Namespace }}.svc.{{ .Values.clusterDomain }}:4570"}
