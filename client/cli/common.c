@@ -9,6 +9,7 @@
 #include "client/cli/request_busy.h"
 #include "client/common/moment.h"
 #include "client/lib/limit_warning.h"
+#include "client/lib/zone_warning.h"
 #include "proto/utf8.h"
 #include "proto/util/calendar.h"
 #include "proto/version.h"
@@ -59,7 +60,7 @@ static void trouble(void *user, const char *address, const char *why)
 {
     struct cli *c = user;
     struct sluice_client_stats stats = {0};
-    if (address[0] == '\0') {
+    if (address[0] == '\0' || (c->client != NULL && zone_take_warning(c->client) != NULL)) {
         cli_error("%s", why);
         return;
     }

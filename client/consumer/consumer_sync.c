@@ -9,6 +9,7 @@
 #include <stdlib.h>
 
 #include "client/lib/limit_warning.h"
+#include "client/lib/zone_warning.h"
 
 enum {
     LEASE_MS_DEFAULT = 6000,
@@ -286,6 +287,10 @@ static void sync_send(struct sluice_consumer *c)
     const char *refusal = limit_warning_take(c->client);
     if (refusal != NULL) {
         consumer_report_error(c, "%s; retrying", refusal);
+    }
+    const char *zone_warning = zone_take_warning(c->client);
+    if (zone_warning != NULL) {
+        consumer_report_error(c, "%s", zone_warning);
     }
     uint64_t now = env_boot_ns(c->env), since_ns = c->sync_ns != 0 ? now - c->sync_ns : 0;
     Sluice__ApplicationSync m = SLUICE__APPLICATION_SYNC__INIT;

@@ -29,7 +29,7 @@ static void read_role_credentials(struct sluice_client_options *o)
 
 void zone_read_environment(struct sluice_client *c)
 {
-    sluice_client_set_zone(c, getenv("SLUICE_ZONE")); /* no node has a name that is too long */
+    zone_set_name(c, getenv("SLUICE_ZONE"));
 }
 
 void sluice_client_environment(struct sluice_client_options *o)

@@ -370,7 +370,8 @@ static void take_push(struct sluice_subscription *s, struct request *q, const st
         end(s, 0, "", m);
     }
     s->skips_zone = false;
-    if (s->feed_node == NULL && choose_feed(s) != NULL) {
+    if (s->state == SUBSCRIPTION_SUBSCRIBE && choose_feed(s) != s->feed_node &&
+        (s->feed_node == NULL || !zone_has_node(s->stream, s->feed_node->id))) {
         leave(s);
         pause_ms(s, 0);
     }

@@ -11,19 +11,26 @@
 enum { ZONE_PAUSES = 1024 };
 
 struct client_zone {
-    char name[ZONE_NAME_MAX + 1];
+    char name[ZONE_NAME_MAX + 2]; /* a truncated name must match no node */
     /* Indexed by a hash of stream and shard, because a stream's map may last for only one fetch.
      * A collision merely sends another shard's reads to its leader as well. */
     struct zone_pause {
         uint64_t until_ms;
         unsigned failures;
     } pauses[ZONE_PAUSES];
+    bool is_unknown; /* no node of the latest map is in the zone */
+    bool warning_pending;
+    char warning[128]; /* empty until a read finds the zone unknown */
 };
 
+/* Like sluice_client_set_zone(), but treats a name that is too long as an unknown zone. */
+void zone_set_name(struct sluice_client *c, const char *zone);
 /* Sets the client's zone from SLUICE_ZONE (environment.c). */
 void zone_read_environment(struct sluice_client *c);
 /* Stores which nodes of a new map are in the client's zone. */
 void zone_update_nodes(struct stream *s, const Sluice__StreamReply *reply);
+/* Returns true if the stream's map has the node in the client's zone. */
+bool zone_has_node(const struct stream *s, uint32_t node);
 /* Use zone_choose(). */
 struct node *zone_find_replica(struct stream *s, uint32_t shard, struct node *usual);
 

@@ -259,6 +259,10 @@ int worker_settings_load(struct worker_settings *s, int argc, char **argv, char 
         return err_code(-1, err, "file-directory: '%.60s' is not an absolute path",
                         s->file_directory);
     }
+    const char *inherited_zone = getenv("SLUICE_ZONE");
+    if (s->zone[0] == '\0' && inherited_zone != NULL) {
+        snprintf(s->zone, sizeof s->zone, "%s", inherited_zone);
+    }
     if (strlen(s->zone) > ZONE_NAME_MAX) {
         return err_code(-1, err, "zone: '%.60s' is longer than %d bytes", s->zone, ZONE_NAME_MAX);
     }

@@ -15,9 +15,10 @@ for library in "$work"/venv/lib/*/site-packages/sluice_streams.libs/*; do
     check "the wheel has the license of $name" grep -q Copyright "${licenses[0]}/$notice"
 done
 dir=$work/cluster
-must "three nodes start" cluster_up "$dir" --nodes 3 --set limits=off
+must "three nodes start" cluster_up "$dir" --nodes 3 --set limits=off --set 'zone=z{N}'
 cd "$work" || exit 1
 export PYTHONPATH=$compat:$PYTHONPATH SLUICE_CLUSTER="$cluster" SLUICE_CLUSTER_DIR=$dir SLUICE_PAGE=$repo/deploy/manual/clients/python.md
+program 60 "$work/venv/bin/python" "$compat/python_zones.py"
 program 200 "$work/venv/bin/python" "$compat/python_package.py"
 export SLUICE_PROGRAM=$sluice
 program 200 "$work/venv/bin/python" "$compat/python_producer.py"

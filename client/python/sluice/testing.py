@@ -44,10 +44,10 @@ _AWS_SWITCHES = (
     "AWS_USE_DUALSTACK_ENDPOINT",
     "AWS_USE_FIPS_ENDPOINT",
 )
-# These would make a client of the test present the credentials for another cluster.
+# These would make a client of the test present the credentials or zone for another cluster.
 _FOREIGN_VARIABLES = (
     *("SLUICE_CA", "SLUICE_CERT", "SLUICE_KEY", "AWS_PROFILE", "AWS_DEFAULT_PROFILE"),
-    *("SLUICE_TOKEN_FILE", "SLUICE_ROLE_ARN"),
+    *("SLUICE_TOKEN_FILE", "SLUICE_ROLE_ARN", "SLUICE_ZONE"),
     *("AWS_SESSION_TOKEN", "AWS_SECURITY_TOKEN", "AWS_CREDENTIAL_EXPIRATION", "AWS_ACCOUNT_ID"),
 )
 

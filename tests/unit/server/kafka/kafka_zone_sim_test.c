@@ -10,6 +10,7 @@ enum { FALLBACK_MS = 3500, KAFKA_FALLBACK_MS = 6000, ACCEPTS = SPARSE | BATCH_AC
 static struct {
     unsigned local; /* the node in the readers' zone */
     char zone[16];
+    const char *new_zones[NODES];
     bool limits, tiered;
     struct sluice_client *client;
     uint64_t written, next[READER_KINDS], reader_records;
@@ -29,6 +30,9 @@ static void tune_zones(struct settings *s, unsigned node)
     }
     kafka_at_level(s, node);
     snprintf(s->zone, sizeof s->zone, "z%u", node < 3 ? node : t.local);
+    if (t.new_zones[node] != NULL) {
+        snprintf(s->zone, sizeof s->zone, "%s", t.new_zones[node]);
+    }
     if (t.limits) {
         snprintf(s->limits, sizeof s->limits, "kinesis");
         s->shard_read_bytes_per_s = 10000;
@@ -332,6 +336,36 @@ STORY(readers_follow_the_replica_of_a_drained_and_removed_node)
     check_return(w);
 }
 
+static void restart_in_zone(struct world *w, unsigned node, const char *zone)
+{
+    node_down(w, node, SIM_CRASH_KILL);
+    run_ms(w, 1000);
+    t.new_zones[node] = zone;
+    node_up(w, node);
+}
+
+STORY(readers_leave_a_node_that_has_changed_its_zone)
+{
+    open_with_readers(w);
+    restart_in_zone(w, t.local, "elsewhere");
+    stream_records(w, 8, FALLBACK_MS);
+    restart_in_zone(w, (t.local + 1) % 3, t.zone);
+    stream_records(w, 20, FALLBACK_MS);
+    check_return(w);
+}
+
+/* The AWS endpoint and each connection keep the zone that the node had when they were opened. */
+STORY(a_node_uses_its_new_zone_before_the_map_has_it)
+{
+    open_zones(w);
+    restart_in_zone(w, t.local, "elsewhere");
+    for (unsigned i = 0; i < 2000; i++, run_ms(w, 1)) {
+        const struct shard *s = shard_on(w, t.local);
+        CHECK(s == NULL || strcmp(lane_get_zone(s->lane), "elsewhere") == 0);
+    }
+    CHECK(shard_on(w, t.local) != NULL);
+}
+
 STORY(a_split_ends_the_readers_at_the_last_record)
 {
     open_with_readers(w);
@@ -464,6 +498,8 @@ int main(void)
         cmocka_unit_test(readers_leave_a_lagging_replica_and_return),
         cmocka_unit_test(readers_survive_the_loss_of_the_leader),
         cmocka_unit_test(readers_follow_the_replica_of_a_drained_and_removed_node),
+        cmocka_unit_test(readers_leave_a_node_that_has_changed_its_zone),
+        cmocka_unit_test(a_node_uses_its_new_zone_before_the_map_has_it),
         cmocka_unit_test(a_split_ends_the_readers_at_the_last_record),
         cmocka_unit_test(compacted_records_are_read_in_the_zone),
         cmocka_unit_test(tiered_records_are_read_in_the_zone),
