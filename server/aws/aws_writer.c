@@ -211,6 +211,31 @@ void aws_write_object_end(struct aws_writer *w) { close_level(w, '}'); }
 void aws_write_list(struct aws_writer *w) { open_level(w, '[', 0x9f); }
 void aws_write_list_end(struct aws_writer *w) { close_level(w, ']'); }
 
+void aws_prefix_begin(struct aws_object_prefix *prefix, struct aws_writer *w,
+                      enum aws_format format)
+{
+    aws_writer_init(w, format, 0, NULL); /* with this limit, an overflow sets `failed` */
+    w->from = w->at = prefix->bytes;
+    w->end = prefix->bytes + sizeof prefix->bytes;
+    aws_write_object(w);
+}
+
+void aws_prefix_end(struct aws_object_prefix *prefix, const struct aws_writer *w)
+{
+    sluice_assert(!w->failed && w->depth == 1 && w->after_key);
+    prefix->len = (size_t)(w->at - prefix->bytes);
+}
+
+void aws_write_prefix(struct aws_writer *w, const struct aws_object_prefix *prefix)
+{
+    entry(w);
+    put(w, prefix->bytes, prefix->len);
+    sluice_assert(w->depth + 1 < AWS_WRITER_DEPTH_MAX);
+    w->depth++;
+    w->begun |= 1u << w->depth;
+    w->after_key = true;
+}
+
 /* ---- values ----------------------------------------------------------------------------------------------------------- */
 
 static void put_escaped(void *w, const void *bytes, size_t n)

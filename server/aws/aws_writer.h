@@ -80,4 +80,18 @@ void aws_member_write_time(struct aws_writer *w, const char *key, int64_t ms);
 void aws_member_write_object(struct aws_writer *w, const char *key);
 void aws_member_write_list(struct aws_writer *w, const char *key);
 
+/* The encoded start of many similar objects, up to and including a key. */
+struct aws_object_prefix {
+    char bytes[160];
+    size_t len;
+};
+
+/* Opens an object in `prefix`. Write members that fit and then a key to `w`, and call
+ * aws_prefix_end() instead of aws_writer_deinit(). */
+void aws_prefix_begin(struct aws_object_prefix *prefix, struct aws_writer *w,
+                      enum aws_format format);
+void aws_prefix_end(struct aws_object_prefix *prefix, const struct aws_writer *w);
+/* Like aws_write_object(). The caller continues with the value of the prefix's last key. */
+void aws_write_prefix(struct aws_writer *w, const struct aws_object_prefix *prefix);
+
 #endif

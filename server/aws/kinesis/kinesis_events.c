@@ -134,7 +134,10 @@ static bool gather_batch(struct subscriber *s, struct push *p, struct gathering 
     if (batch_reader_open_verified(&br, batch, len, &g->scratch, &g->scratch_size, NULL) != 0) {
         return false;
     }
-    const struct record_place at = {.shard = s->shard, .created_s = s->created_s, .time_ms = br.header.time_ms, .kms = kinesis_has_key(s->k, s->stream_id)};
+    struct record_place at = {.shard = s->shard,
+                              .created_s = s->created_s,
+                              .time_ms = br.header.time_ms,
+                              .kms = kinesis_has_key(s->k, s->stream_id)};
     int got;
     while ((got = batch_reader_next(&br, &r)) == 1) {
         if (r.offset < s->next_offset) {

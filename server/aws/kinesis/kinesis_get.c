@@ -22,7 +22,8 @@ enum {
     FETCH_BYTES = 2 << 20,          /* of one fetch, as stored */
     FETCH_BYTES_CROWDED = 256 << 10,
     ROUNDS_MAX = 200, ROUNDS_MS = 1000, /* fetches of a call, and how long it begins new ones */
-    GET_MS = 8000
+    GET_MS = 8000,
+    SEQUENCE_DIGITS = 56            /* in every result of seqno_format() */
 };
 
 /* Of a call, until its answer has left. */
@@ -159,14 +160,29 @@ bool kinesis_has_key(const struct kinesis *k, const uint8_t stream_id[16])
     return s != NULL && s->key_name != NULL;
 }
 
-void kinesis_write_record(struct aws_writer *w, const struct record_place *at, const struct batch_record *r)
+static void encode_record_prefix(struct record_place *at, enum aws_format format,
+                                 const char *sequence)
+{
+    struct aws_writer w;
+    aws_prefix_begin(&at->prefix, &w, format);
+    aws_member_write_text(&w, "SequenceNumber", sequence);
+    size_t closing_quote = format == AWS_JSON;
+    at->sequence_at = (size_t)(w.at - at->prefix.bytes) - closing_quote - SEQUENCE_DIGITS;
+    aws_member_write_time(&w, "ApproximateArrivalTimestamp", (int64_t)at->time_ms);
+    aws_write_key(&w, "Data");
+    aws_prefix_end(&at->prefix, &w);
+}
+
+void kinesis_write_record(struct aws_writer *w, struct record_place *at,
+                          const struct batch_record *r)
 {
     char sequence[SEQNO_TEXT_MAX];
     call_sequence(sequence, at->created_s, at->shard, r->offset, at->time_ms);
-    aws_write_object(w);
-    aws_member_write_text(w, "SequenceNumber", sequence);
-    aws_member_write_time(w, "ApproximateArrivalTimestamp", (int64_t)at->time_ms);
-    aws_write_key(w, "Data");
+    if (at->prefix.len == 0) {
+        encode_record_prefix(at, w->format, sequence);
+    }
+    memcpy(at->prefix.bytes + at->sequence_at, sequence, SEQUENCE_DIGITS);
+    aws_write_prefix(w, &at->prefix);
     aws_write_blob(w, r->data, r->data_len);
     if (r->key_len != 1 || r->key[0] != (uint8_t)NO_PARTITION_KEY[0]) {
         aws_write_key(w, "PartitionKey");
@@ -176,7 +192,7 @@ void kinesis_write_record(struct aws_writer *w, const struct record_place *at, c
     aws_write_object_end(w);
 }
 
-static void write_record(struct get *g, const struct record_place *at, const struct batch_record *r)
+static void write_record(struct get *g, struct record_place *at, const struct batch_record *r)
 {
     kinesis_write_record(&g->call->writer, at, r);
     g->next = r->offset + 1;
@@ -199,7 +215,10 @@ static bool write_batch(struct get *g, const uint8_t *batch, size_t len, uint64_
     if (batch_reader_open_verified(&br, batch, len, &g->scratch, &g->scratch_size, NULL) != 0) {
         return false;
     }
-    const struct record_place at = {.shard = g->it.shard, .created_s = created_s, .time_ms = br.header.time_ms, .kms = kinesis_has_key(g->k, g->it.stream)};
+    struct record_place at = {.shard = g->it.shard,
+                              .created_s = created_s,
+                              .time_ms = br.header.time_ms,
+                              .kms = kinesis_has_key(g->k, g->it.stream)};
     int got;
     while ((got = batch_reader_next(&br, &r)) == 1) {
         if (r.offset < g->next) {

@@ -14,11 +14,14 @@ struct record_place {
     uint32_t shard;
     uint64_t created_s, time_ms;
     bool kms; /* the stream has a KMS key now; what it had when the record came is not kept */
+    struct aws_object_prefix prefix; /* initially empty; encoded for the first record */
+    size_t sequence_at;              /* position of the sequence number in `prefix` */
 };
 bool kinesis_has_key(const struct kinesis *k, const uint8_t stream_id[16]);
 
 /* A record, and the key "ChildShards" with its list. Data of 512 bytes and more is only referred to in CBOR (aws_writer.h). */
-void kinesis_write_record(struct aws_writer *w, const struct record_place *at, const struct batch_record *r);
+void kinesis_write_record(struct aws_writer *w, struct record_place *at,
+                          const struct batch_record *r);
 void kinesis_write_children(struct aws_writer *w, const struct map_stream *s, const uint32_t *children, size_t n);
 /* Does this map know all children of a shard that ended? If it lags behind, the end is told later: an end without children is taken for a deleted stream. */
 bool kinesis_children_known(const struct map_stream *s, const uint32_t *children, size_t n);
