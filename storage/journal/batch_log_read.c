@@ -366,7 +366,7 @@ static bool read_start(struct batch_read *r, struct missing_runs *missing)
         r->reads[i].user = r;
         r->reads[i].done = on_batch_read;
         /* `done` runs after this call, so the count cannot reach 0 in the meantime. */
-        r->pending += journal_read(b->journal, &r->reads[i]) == 0;
+        r->pending += journal_read_first(b->journal, &r->reads[i], r->n - i - 1) == 0;
     }
     if (r->pending == 0) {
         read_finish(r);

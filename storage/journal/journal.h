@@ -265,6 +265,8 @@ struct journal_read {
  * not in the cache waits for its flush. Every read that succeeded is ended by journal_unpin(), others may be. The checksum is verified when bytes come
  * from disk; a segment read in order is read ahead into the cache. */
 int journal_read(struct journal *j, struct journal_read *r);
+/* Like journal_read() of r[0], when the caller will read r[1] to r[following] next. */
+int journal_read_first(struct journal *j, struct journal_read *r, unsigned following);
 void journal_unpin(struct journal_read *r);
 /* Copies the bytes into the cache. Called at apply for batches that readers will want soon. */
 void journal_cache_put(struct journal *j, const struct place *p, const void *data);

@@ -110,7 +110,7 @@ static void take_neighbours(struct journal *j, struct disk_read *d)
     }
 }
 
-static bool read_from_disk(struct journal *j, struct journal_read *r, bool alone);
+static bool read_from_disk(struct journal *j, struct journal_read *r, bool alone, uint32_t ahead);
 
 static bool is_good(const struct disk_read *d, const struct journal_read *r)
 {
@@ -136,7 +136,7 @@ static void disk_read_done(struct env_io *io)
         /* Who only joined in was not read again: what is bad for him may be well the next time, and damage is told only when it is sure. */
         if (j->closed || is_good(d, r)) {
             waiter_finish(j, d, r, io->status, true);
-        } else if (!read_from_disk(j, r, true)) {
+        } else if (!read_from_disk(j, r, true, JOURNAL_READ_AHEAD)) {
             continue;
         }
         *last = r;
@@ -174,7 +174,7 @@ bool place_is_durable(const struct journal *j, const struct place *p)
 }
 
 /* True if the read is finished (status says how). alone: it does not join another one. */
-static bool read_from_disk(struct journal *j, struct journal_read *r, bool alone)
+static bool read_from_disk(struct journal *j, struct journal_read *r, bool alone, uint32_t ahead)
 {
     struct segment *s = segment_find(j, r->place.segment);
     if (s == NULL || s->file == NULL || s->state == SEGMENT_FREE || record_is_punched(s, r->place.pos, r->place.len)) {
@@ -193,7 +193,7 @@ static bool read_from_disk(struct journal *j, struct journal_read *r, bool alone
     uint64_t end = r->place.pos + (uint64_t)r->place.len;
     if (sequential(j, s->number, r->place.pos, (uint32_t)end)) {
         uint64_t stop = s->number == j->durable_segment ? j->durable_pos : s->tail;
-        end = max_u64(end, min_u64(stop, (uint64_t)pos + JOURNAL_READ_AHEAD));
+        end = max_u64(end, min_u64(stop, (uint64_t)pos + ahead));
     }
     struct disk_read *d = calloc(1, sizeof *d);
     struct cache_slab *slab = d != NULL ? cache_slab_new(j->passing, (size_t)(end - pos)) : NULL;
@@ -218,7 +218,28 @@ static bool read_from_disk(struct journal *j, struct journal_read *r, bool alone
     return false;
 }
 
+/* Returns how many bytes are worth reading, from the header of r's record on. The bytes after the
+ * last following record within reach belong to other groups, and would be discarded. */
+static uint32_t find_read_ahead(const struct journal_read *r, unsigned following)
+{
+    uint64_t start = r->place.pos - JF_RECORD_HEADER_SIZE, bytes = 0;
+    for (unsigned i = 1; i <= following; i++) {
+        const struct place *p = &r[i].place;
+        uint64_t end = (uint64_t)p->pos + p->len;
+        if (p->segment != r->place.segment || p->pos < start || end > start + JOURNAL_READ_AHEAD) {
+            return (uint32_t)bytes;
+        }
+        bytes = end - start;
+    }
+    return JOURNAL_READ_AHEAD;
+}
+
 int journal_read(struct journal *j, struct journal_read *r)
+{
+    return journal_read_first(j, r, 0);
+}
+
+int journal_read_first(struct journal *j, struct journal_read *r, unsigned following)
 {
     r->journal = j;
     r->next = NULL;
@@ -250,7 +271,7 @@ int journal_read(struct journal *j, struct journal_read *r)
         j->waiting_tail = r;
         return 0;
     }
-    return read_from_disk(j, r, false) ? 1 : 0;
+    return read_from_disk(j, r, false, find_read_ahead(r, following)) ? 1 : 0;
 }
 
 void journal_reads_wake(struct journal *j)
@@ -268,7 +289,7 @@ void journal_reads_wake(struct journal *j)
                 j->waiting = r;
             }
             j->waiting_tail = r;
-        } else if (read_from_disk(j, r, false)) {
+        } else if (read_from_disk(j, r, false, JOURNAL_READ_AHEAD)) {
             r->next = finished;
             finished = r;
         }
