@@ -292,6 +292,7 @@ static struct oidc_provider *find_or_add(struct sign_on_service *s, const struct
     struct oidc_provider *p;
     TAILQ_FOREACH(p, &s->providers, link)
     {
+        // NOLINTNEXTLINE(clang-analyzer-unix.Malloc): remove_provider() unlinks what it frees
         if (strcmp(p->name.name, o->name) == 0 && strcmp(p->name.account, o->account) == 0) {
             return p;
         }

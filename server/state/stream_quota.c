@@ -89,7 +89,8 @@ struct quota_view {
 
 static const struct map_stream *get_stream(const struct quota_view *v, unsigned i)
 {
-    return v->of_machine != NULL ? v->of_machine[i] : &v->of_map[i];
+    sluice_assert(v->of_map != NULL || v->of_machine != NULL);
+    return v->of_map != NULL ? &v->of_map[i] : v->of_machine[i];
 }
 
 static uint64_t count_available(const struct quota_view *v, struct quota_subject who,

@@ -158,7 +158,8 @@ static bool *find_spared_subjects(const struct usage_ledger *l, bool over_limit)
     uint64_t n_accounts = 0;
     for (uint32_t i = 0; i < l->n; i++) {
         char account[TENANT_ACCOUNT_SIZE] = "";
-        strncat(account, l->subjects[i]->account, sizeof account - 1);
+        const char *name = l->subjects[i]->account;
+        memcpy(account, name, strnlen(name, sizeof account - 1));
         const uint64_t bytes = subject_bytes(l->subjects[i]);
         shares[i] = fair_pool_take(&pool, &(struct tenant){account, "all", false}, bytes);
         n_accounts += shares[i]->held == bytes;

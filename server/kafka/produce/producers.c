@@ -71,6 +71,7 @@ static struct kafka_producer *add_producer(struct kafka_producers *all, const st
     TAILQ_INSERT_TAIL(&user->by_use, p, of_user);
     while (TAILQ_FIRST(&user->by_use) != p && !fair_pool_admits(&all->pool, tenant, 1)) {
         all->pool.refusals++;
+        // NOLINTNEXTLINE(clang-analyzer-unix.Malloc): forget_producer() unlinks what it frees
         forget_producer(all, TAILQ_FIRST(&user->by_use));
     }
     return p;
