@@ -21,9 +21,10 @@ enum {
     HASHED_ON_LANE_MAX = 2 << 20,
     COMPRESSED_ON_LANE_MAX = 64 << 10,
     COMPRESSION_COST = 8, /* relative to decompression */
-    /* A smaller uncompressed batch is stored in the native format, which native readers get without
-     * conversion. It is well below Java's default batch.size. */
-    PLAIN_BATCH_MIN = 8 << 10
+    /* An uncompressed batch is stored in the native format, which native readers get without
+     * conversion, unless it is this large and its small records could make it 6 % larger. */
+    PLAIN_BATCH_MIN = 8 << 10, /* well below Java's default batch.size */
+    PLAIN_RECORD_MAX = 900
 };
 
 #define ACCEPTED ((struct kafka_refusal){0})
@@ -265,8 +266,10 @@ static struct kafka_refusal build_in_kafka_format(struct record_conversion *c)
 
 static bool prefers_kafka_format(const struct record_conversion *c)
 {
+    size_t len = c->records.len;
     return c->target->kafka_format &&
-           (c->target->codec != KAFKA_CODEC_NONE || c->records.len >= PLAIN_BATCH_MIN);
+           (c->target->codec != KAFKA_CODEC_NONE ||
+            (len >= PLAIN_BATCH_MIN && len / c->batch->count < PLAIN_RECORD_MAX));
 }
 
 static struct kafka_refusal build_batch(struct record_conversion *c)
