@@ -137,10 +137,10 @@ STORY(known_clients_get_the_producers_bytes_from_every_node)
 /* Responses of Kafka's format alone are encoded in place. Native batches, which grow, are not. */
 STORY(responses_with_many_batches_of_either_format_are_intact)
 {
-    enum { BATCHES = 90, MIXED_FROM = 70, COUNT = 10 };
+    enum { BATCHES = 90, MIXED_FROM = 70, COUNT = 40 };
     struct kafka_client *c = open_topic(w, 1);
     for (unsigned i = 0; i < BATCHES; i++) {
-        size_t bytes = i >= MIXED_FROM && i % 3 == 0 ? 8 : 1000 + 37 * i;
+        size_t bytes = i >= MIXED_FROM && i % 3 == 0 ? 8 : 250 + 7 * i;
         write_to(c, 0, uncompressed(documents(i * COUNT, COUNT, bytes)));
     }
     CHECK(stored_codec(w, 0) == BATCH_KAFKA_PLAIN);
@@ -151,7 +151,7 @@ STORY(responses_with_many_batches_of_either_format_are_intact)
 
 STORY(readers_share_decrypted_batches_until_the_key_is_disabled)
 {
-    enum { READERS = 5, BATCHES = 10, COUNT = 20 };
+    enum { READERS = 5, BATCHES = 10, COUNT = 25 };
     struct kafka_client *c = open_topic(w, 1), *readers[READERS];
     Sluice__KeyChange disable = SLUICE__KEY_CHANGE__INIT;
     disable.kind = SLUICE__KEY_CHANGE__KIND__DISABLE;
@@ -163,7 +163,7 @@ STORY(readers_share_decrypted_batches_until_the_key_is_disabled)
         readers[i] = dial_software(w, 0, JAVA);
     }
     for (unsigned first = 0; first < BATCHES * COUNT; first += COUNT) {
-        const struct test_batch b = uncompressed(documents(first, COUNT, 1000));
+        const struct test_batch b = uncompressed(documents(first, COUNT, 800));
         write_to(c, 0, b);
         for (unsigned i = 0; i < READERS; i++) {
             CHECK((shared->bytes == 0) == (first % (BATCHES / 2 * COUNT) == 0 && i < 2));
