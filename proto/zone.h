@@ -3,5 +3,6 @@
 #define SLUICE_PROTO_ZONE_H
 
 enum { ZONE_READS_FEATURE_LEVEL = 15, ZONE_NAME_MAX = 31 };
+enum { ZONE_CATCH_UP_MS = 250 }; /* how long a follower waits for an offset that it lacks */
 
 #endif

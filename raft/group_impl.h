@@ -145,6 +145,8 @@ struct peer {
     uint64_t given_up_ms;    /* likewise: when it was last too slow to be waited for */
     unsigned times_given_up, rounds; /* likewise: how often that was, and how many snapshots it was offered, since it last had caught up */
     uint64_t offered_index, offered_at, given_bytes; /* the last of them, where our log ended then (bytes), and how much it was given of what it lacks */
+    uint64_t awaited, awaited_ms; /* leader: a commit index that it has to reach, and since when */
+    bool lagging;            /* leader: it is late, or was for the previous one (LINK_LAGGING) */
     bool refused;            /* candidate: gave us no vote in this term */
     bool full;               /* leader: its disk is nearly full (LINK_FULL) */
 };
@@ -256,6 +258,7 @@ struct group {
     /* elections */
     uint64_t elect_at_ms, contact_ms;
     uint64_t leader_commit;                   /* the commit index that a leader sent last */
+    uint64_t lag_reported_ms;                 /* when LINK_LAGGING last arrived; 0: never */
     uint64_t lacks_to, lacks_ms, current_ms;  /* group_track_lag(); lacks_to 0: it has all commits */
     uint64_t transfer_term;                   /* in which a withdrawal last began a transfer */
     unsigned deferrals;                       /* of campaigns, because the node is withdrawn */

@@ -116,6 +116,9 @@ static void receive_append(struct group *g, struct link_message *m)
     }
     if (m->term >= g->raft.current_term) {
         g->leader_commit = max_u64(m->c, m->d);
+        if ((m->flags & LINK_LAGGING) != 0) {
+            g->lag_reported_ms = group_now(g);
+        }
     }
     uint64_t dropped = first_dropped(g, m);
     if (dropped != 0 && group_keeps_tail(g, dropped)) {

@@ -240,6 +240,7 @@ static uint64_t send_fragment(struct group *g, const struct raft_append_entries 
     uint64_t prev = first - 1;
     struct link_message m = {.type = LINK_APPEND, .flags = group_has_room(g) ? 0 : LINK_FULL, .term = a->term, .a = prev, .b = prev == a->prev_log_index ? a->prev_log_term : e[-1].term,
                              .c = min_u64(a->leader_commit, prev + n), .d = a->leader_commit, .n_entries = n, .payload_len = (uint32_t)bytes};
+    m.flags |= group_peer(g, to)->lagging ? LINK_LAGGING : 0;
     struct iovec *parts;
     struct link_entry *table;
     struct outgoing *o = new_outgoing(g, to, &m, n, &parts, &table);
@@ -259,6 +260,7 @@ static uint64_t send_fragment(struct group *g, const struct raft_append_entries 
 static void send_heartbeat(struct group *g, struct peer *p, uint64_t term, uint64_t prev, uint64_t prev_term, uint64_t commit)
 {
     struct link_message m = {.type = LINK_APPEND, .term = term, .a = prev, .b = prev_term, .c = min_u64(commit, prev), .d = commit};
+    m.flags = p->lagging ? LINK_LAGGING : 0;
     p->commit_told = m.c;
     group_post(g, p->id, &m, g->term_end);
 }

@@ -8,7 +8,9 @@ enum {
     DEFER_MS = 500,
     DEFERRALS_MAX = 10, /* the fit voters may be unable to reach each other */
     HELD_MAX = 16,
-    HELD_FLUSH_MS = 1000
+    HELD_FLUSH_MS = 1000,
+    LAG_MIN_MS = 1000,
+    LAG_HEARTBEATS = 4
 };
 
 /* ---- delays ---- */
@@ -184,10 +186,37 @@ bool group_lacks_commits(const struct group *g, uint64_t *applied)
     return !group_leads(g) && *applied < g->leader_commit;
 }
 
+static uint64_t lag_limit_ms(const struct group *g)
+{
+    return max_u64(LAG_MIN_MS, LAG_HEARTBEATS * (uint64_t)g->heartbeat_ms);
+}
+
+static void track_peer_lag(const struct group *g, struct peer *p, uint64_t now)
+{
+    bool late = now - p->awaited_ms > lag_limit_ms(g);
+    if (p->ack < p->awaited) {
+        p->lagging |= late;
+        return;
+    }
+    p->lagging &= late;
+    p->awaited = g->raft.commit_index;
+    p->awaited_ms = now;
+}
+
+bool group_is_lagging(const struct group *g)
+{
+    /* A report expires instead of being withdrawn, because heartbeats overtake entries. */
+    return group_contact_age_ms(g) > lag_limit_ms(g) ||
+           (g->lag_reported_ms != 0 && group_now(g) - g->lag_reported_ms <= 2 * lag_limit_ms(g));
+}
+
 /* A busy follower always lacks the latest commits. It therefore aims at one commit index at a time,
  * and on reaching it is as current as the leader was when it sent that index. */
 void group_track_lag(struct group *g, uint64_t now)
 {
+    for (unsigned i = 0; i < g->n_peers && group_leads(g); i++) {
+        track_peer_lag(g, &g->peers[i], now);
+    }
     uint64_t applied;
     if (!group_lacks_commits(g, &applied)) {
         g->lacks_to = 0;

@@ -31,5 +31,8 @@ void groups_withdraw(struct groups *gs, struct groups_withdrawal w);
 /* Returns true if a leader has committed entries that this replica has not applied. Sets *applied
  * to the index of the last one that it has. */
 bool group_lacks_commits(const struct group *g, uint64_t *applied);
+/* Returns true if this follower is more than about a second behind, by its own measure or by its
+ * leader's. Only the leader sees the time that entries wait in a slow link. */
+bool group_is_lagging(const struct group *g);
 
 #endif

@@ -46,6 +46,8 @@ enum link_path {
     LINK_PATH_DIRECT,
     LINK_PATH_DIRECT_OLD /* the peer's version cannot use relays */
 };
+/* Flag of LINK_APPEND: the receiver acknowledges commits late. Older peers ignore it. */
+enum { LINK_LAGGING = 1 };
 enum { LINK_UNHEARD = 1 }; /* flag of LINK_ALIVE: the sender receives nothing from this peer */
 enum {
     LINK_DISRUPT = 1, LINK_PREVOTE = 2, LINK_GRANTED = 4, LINK_PREVOTE_KNOWN = 8,

@@ -239,6 +239,10 @@ static void on_shard_fetched(struct partition_link *link, const struct front_sha
         deliver_from_shard(read, shard, r);
     } else if (r->code == SLUICE_E_EXPIRED) {
         partition_link_position(link, shard, SLUICE__POSITION__KIND__TRIM_HORIZON, 0, on_horizon);
+    } else if (r->code == SLUICE_E_STALE && link->in_zone && !read->from_leader) {
+        struct partition_records result = {
+            .code = r->code, .replica_lags = true, .start = -1, .end = -1};
+        read->cb(read, &result);
     } else if (retry_at_leader(read, r->code)) {
         return;
     } else if (r->code == SLUICE_E_AHEAD) {

@@ -12,6 +12,7 @@ struct partition_records {
     int code;          /* 0 or a SLUICE_E_ code */
     bool out_of_range; /* with an error: confirmed leaders have found the offset invalid (K6) */
     bool omitted;      /* records follow, but the read has `omits_records` */
+    bool replica_lags; /* with STALE, for a link `in_zone`: the leader has not been tried */
     size_t bytes;      /* as stored; 0 if no record follows the read's `offset` */
     struct stored_records records; /* it uses the lane's scratch memory */
     int64_t start, end;            /* as in kafka_offsets; -1 if the read has not revealed them */

@@ -11,6 +11,8 @@
 #include <stdio.h>
 
 #include "proto/base.h"
+#include "proto/zone.h"
+#include "raft/group_stall.h"
 #include "server/shard/shard_compacted.h"
 #include "server/shard/shard_quota.h"
 #include "server/tiering/shard/tier_guard.h"
@@ -18,7 +20,7 @@
 
 enum { TIP_SLACK_MS = 1000 };
 enum { RECHECK_MS = 1000 }; /* a replica can become stale while a fetch waits (F28) */
-enum { LAG_MIN_MS = 1000, LAG_HEARTBEATS = 4, CATCH_UP_MS = 500, CATCH_UP_POLL_MS = 5 };
+enum { CATCH_UP_POLL_MS = 5 };
 
 static void step(struct shard *s, struct request *r, bool may_wait);
 
@@ -290,9 +292,8 @@ static void resume_step(void *arg)
 
 bool shard_lags_leader(const struct shard *s)
 {
-    uint64_t limit_ms = max_u64(LAG_MIN_MS, LAG_HEARTBEATS * s->lane->settings.heartbeat_ms);
     return s->lane->withdrawn || !s->state.opened || !group_joined(s->group) ||
-           group_contact_age_ms(s->group) > min_u64(limit_ms, SHARD_STALE_MS);
+           group_is_lagging(s->group) || group_contact_age_ms(s->group) > SHARD_STALE_MS;
 }
 
 /* Returns true if a follower can serve a NEARBY fetch now. Otherwise it fails or waits. */
@@ -304,8 +305,9 @@ static bool check_follower(struct shard *s, struct request *r)
         return true;
     }
     uint64_t waited_ms = (env_now_ns(s->lane->env) - r->arrived_ns) / 1000000;
-    if (lags || waited_ms >= CATCH_UP_MS || !start_waiting(s, r)) {
-        fail(s, r, SLUICE_E_STALE, "this replica is behind the shard's leader", leader_node(s));
+    if (lags || waited_ms >= ZONE_CATCH_UP_MS || !start_waiting(s, r)) {
+        fail(s, r, lags ? SLUICE_E_STALE : SLUICE_E_AHEAD,
+             "this replica is behind the shard's leader", leader_node(s));
     } else {
         env_timer_start_ms(&f->timer, CATCH_UP_POLL_MS);
     }

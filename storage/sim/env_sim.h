@@ -98,6 +98,8 @@ struct env *sim_client_start(struct sim_host *h, env_lane_main main, void *arg);
 void sim_cut(struct sim *s, struct sim_host *from, struct sim_host *to, bool cut);
 bool sim_is_cut(const struct sim_host *from, const struct sim_host *to);
 void sim_set_net(struct sim *s, const struct sim_net *n);
+/* Limits the rate at which each of the host's connections receives. 0 removes the limit. */
+void sim_host_set_receive_rate(struct sim_host *h, uint64_t bytes_per_s);
 /* Resets every connection between the two hosts now. */
 void sim_reset_connections(struct sim *s, struct sim_host *a, struct sim_host *b);
 

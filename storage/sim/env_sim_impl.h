@@ -386,6 +386,7 @@ struct sim_host {
     uint16_t next_port;
     bool *cut_to; /* by host id */
     unsigned n_cut_to;
+    uint64_t receive_bytes_per_s; /* 0: unlimited */
     /* elapsed host time = elapsed_base + (true time - true_base) * (1 + ppm / 1e6) */
     uint64_t true_base, elapsed_base, boot_ns;
     int64_t wall_offset_ms;

@@ -28,6 +28,11 @@ uint64_t sim_net_delay(struct sim *s, const struct sim_host *from, const struct 
 
 void sim_set_net(struct sim *s, const struct sim_net *n) { s->opt.net = *n; }
 
+void sim_host_set_receive_rate(struct sim_host *h, uint64_t bytes_per_s)
+{
+    h->receive_bytes_per_s = bytes_per_s;
+}
+
 void sim_cut(struct sim *s, struct sim_host *from, struct sim_host *to, bool cut)
 {
     if (to->id >= from->n_cut_to) {

@@ -107,6 +107,9 @@ static void end_send(struct sim *s, struct sim_end *from, struct sim_chunk *c)
         }
     }
     from->last_arrival = max_u64(at, from->last_arrival);
+    if (to->host != NULL && to->host->receive_bytes_per_s != 0) {
+        from->last_arrival += c->len * UINT64_C(1000000000) / to->host->receive_bytes_per_s;
+    }
     chunks_add(&from->flight, c);
     sim_end_push(s, from->last_arrival, SIM_EV_CHUNK, to, c->len | (uint64_t)c->kind << 32);
 }

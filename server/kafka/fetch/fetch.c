@@ -1,6 +1,7 @@
 /* Fetch: reads all partitions of a request without waiting, and then waits in long polls until the
  * response has min_bytes. fetch_partition.c fills the partitions. */
 #include "proto/internal_stream.h"
+#include "proto/zone.h"
 #include "server/kafka/connection.h"
 #include "server/kafka/fetch/fetch_session.h"
 #include "server/kafka/fetch/fetch_zone.h"
@@ -18,6 +19,7 @@ enum {
     SLOW_READ_MS = 500,    /* a read delays the records of other partitions at most this long */
     READ_TIMEOUT_MS = 5000 /* after max_wait_ms */
 };
+_Static_assert(SLOW_READ_MS >= 2 * ZONE_CATCH_UP_MS, "a follower must have time to ask the leader");
 
 void fetch_fail_partition(struct fetch_partition *p, int16_t error)
 {

@@ -69,7 +69,7 @@ void fetch_add_partition(struct kafka_fetch *f, struct fetch_partition *p,
                          const struct kafka_fetch_request_partition *wanted);
 /* Continues the request at the end of the turn, so that one response covers all of its events. */
 void fetch_schedule(struct kafka_fetch *f);
-/* Ends the partition with an error, and shortens the request's wait. */
+/* Ends the partition with an error or after a redirect, and shortens the request's wait. */
 void fetch_fail_partition(struct fetch_partition *p, int16_t error);
 
 void fetch_partition_set_state(struct fetch_partition *p, enum fetch_partition_state state);

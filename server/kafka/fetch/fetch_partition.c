@@ -2,6 +2,7 @@
  * arrive, so a request never holds a shard's memory while it waits for another shard. */
 #include "server/kafka/fetch/fetch_impl.h"
 
+#include "server/kafka/fetch/fetch_zone.h"
 #include "storage/journal/batch_log.h"
 
 enum { READS_MAX = 16 }; /* of one partition, once the response has min_bytes */
@@ -174,6 +175,8 @@ static void on_partition_read(struct partition_read *read, struct partition_reco
     if (code == SLUICE_E_TOO_LARGE || code == SLUICE_E_MEMORY) {
         p->alone = p->encoder.len == 0;
         stop_for_space(p);
+    } else if (result->replica_lags && p->encoder.len == 0) {
+        fetch_zone_leave_replica(p);
     } else if (code != 0 && p->encoder.len == 0) {
         fetch_fail_partition(p, result->out_of_range ? (int16_t)KAFKA_E_OFFSET_OUT_OF_RANGE
                                                      : kafka_read_error(code));

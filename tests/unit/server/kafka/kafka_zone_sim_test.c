@@ -183,6 +183,17 @@ static void poll_kafka(struct world *w)
     t.pending = send_with_rack(t.brokers[t.broker], t.zone, t.next[KAFKA]);
 }
 
+/* Takes 5 ms. */
+static void poll_readers(struct world *w)
+{
+    start_fetch(LONG_POLL);
+    if (t.next[SHARED_FETCH] < t.written) {
+        start_fetch(SHARED_FETCH);
+    }
+    poll_kafka(w);
+    run_ms(w, 5);
+}
+
 static void await_readers(struct world *w, uint64_t limit_ms)
 {
     uint64_t began_ms = now_ms(w);
@@ -193,12 +204,7 @@ static void await_readers(struct world *w, uint64_t limit_ms)
                 fprintf(stderr, "reader kind %u has stalled\n", kind);
                 CHECK(false);
             }
-            start_fetch(LONG_POLL);
-            if (t.next[SHARED_FETCH] < t.written) {
-                start_fetch(SHARED_FETCH);
-            }
-            poll_kafka(w);
-            run_ms(w, 5);
+            poll_readers(w);
         }
     }
 }
@@ -304,6 +310,30 @@ STORY(readers_leave_a_lagging_replica_and_return)
     set_sync_ms(w, 8000);
     stream_records(w, 20, FALLBACK_MS);
     set_sync_ms(w, 1);
+    check_return(w);
+}
+
+/* The follower applies all that it receives, so only the leader can detect its lag. */
+STORY(readers_leave_a_replica_behind_a_slow_link_and_return)
+{
+    enum { PUTS_PER_S = 10, PUT_BYTES = 10000, LAG_MAX_S = 5, SETTLED_S = 10 };
+    open_with_readers(w);
+    sim_host_set_receive_rate(w->nodes[t.local].host, PUTS_PER_S * PUT_BYTES / 2);
+    struct client *writer = dial(w, leader(w));
+    for (unsigned i = 0; i < 40 * PUTS_PER_S; i++) {
+        put_send(writer, NULL, 0, 1, PUT_BYTES);
+        t.written++;
+        for (unsigned ms = 0; ms < 1000 / PUTS_PER_S; ms += 5) {
+            poll_readers(w);
+        }
+        uint64_t lag_max_s = i < SETTLED_S * PUTS_PER_S ? LAG_MAX_S : 1;
+        for (unsigned kind = 0; kind < READER_KINDS; kind++) {
+            CHECK(t.written - t.next[kind] <= lag_max_s * PUTS_PER_S);
+        }
+    }
+    CHECK(t.redirects <= 10);
+    sim_host_set_receive_rate(w->nodes[t.local].host, 0);
+    stream_records(w, 20, FALLBACK_MS); /* the bytes in flight keep their delay */
     check_return(w);
 }
 
@@ -488,6 +518,30 @@ STORY(redirects_do_not_loop_and_a_follower_resets_no_offset)
     CHECK(fetch_with_rack(local, t.zone, 9)->error_code == KAFKA_E_OFFSET_OUT_OF_RANGE);
 }
 
+/* kafka-python forgets its preferred replica after each response. */
+STORY(a_consumer_that_returns_with_progress_is_redirected_again)
+{
+    struct kafka_client *c = open_zones(w);
+    put_some(w, 3);
+    for (uint64_t offset = 0; offset < 3; offset++) {
+        CHECK(fetch_with_rack(c, t.zone, offset)->preferred_read_replica == (int32_t)t.local + 1);
+    }
+}
+
+STORY(a_follower_reports_an_invalid_offset_beside_other_records)
+{
+    open_zones(w);
+    put_some(w, 1);
+    struct kafka_client *local = kafka_dial(w, t.local);
+    struct kafka_fetch_request *q = fetch_request(local, 2, 500);
+    q->rack_id = t.zone;
+    q->topics->partitions[1].partition = 0;
+    q->topics->partitions[1].fetch_offset = 9;
+    const struct kafka_fetch_response *r = KAFKA_CALL(local, FETCH_VERSION, q);
+    CHECK(r->responses->partitions[0].records.len > 0);
+    CHECK(r->responses->partitions[1].error_code == KAFKA_E_OFFSET_OUT_OF_RANGE);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -496,6 +550,7 @@ int main(void)
         cmocka_unit_test(readers_leave_a_cut_off_replica_and_return),
         cmocka_unit_test(readers_leave_a_frozen_replica_and_return),
         cmocka_unit_test(readers_leave_a_lagging_replica_and_return),
+        cmocka_unit_test(readers_leave_a_replica_behind_a_slow_link_and_return),
         cmocka_unit_test(readers_survive_the_loss_of_the_leader),
         cmocka_unit_test(readers_follow_the_replica_of_a_drained_and_removed_node),
         cmocka_unit_test(readers_leave_a_node_that_has_changed_its_zone),
@@ -507,6 +562,8 @@ int main(void)
         cmocka_unit_test(a_consumer_has_one_subscription_in_all_zones),
         cmocka_unit_test(a_shared_fetch_sees_all_puts_and_obeys_the_leaders_limit),
         cmocka_unit_test(redirects_do_not_loop_and_a_follower_resets_no_offset),
+        cmocka_unit_test(a_consumer_that_returns_with_progress_is_redirected_again),
+        cmocka_unit_test(a_follower_reports_an_invalid_offset_beside_other_records),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
