@@ -117,8 +117,8 @@ static struct kafka_client *connect_consumer(struct world *w)
 static void count_following(struct kafka_client *c, struct test_batch batch, unsigned n_readers,
                             const char *phase)
 {
-    struct kafka_client *readers[GROUPS];
-    for (unsigned i = 0; i < n_readers; i++) {
+    struct kafka_client *readers[GROUPS] = {connect_consumer(c->w)};
+    for (unsigned i = 1; i < n_readers; i++) {
         readers[i] = connect_consumer(c->w);
     }
     struct kafka_fetch_request *q = fetch_request(readers[0], 1, 10);
