@@ -294,6 +294,7 @@ static struct oidc_provider *find_or_add(struct sign_on_service *s, const struct
     {
         // NOLINTNEXTLINE(clang-analyzer-unix.Malloc): remove_provider() unlinks what it frees
         if (strcmp(p->name.name, o->name) == 0 && strcmp(p->name.account, o->account) == 0) {
+            // NOLINTNEXTLINE(clang-analyzer-unix.Malloc): likewise
             return p;
         }
     }
