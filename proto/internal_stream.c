@@ -43,6 +43,8 @@ static const struct internal_kind kinds[] = {
     {KIND(KAFKA_GROUPS, "@kafka:", 13), OF(KAFKA_GROUPS, FOR_NODES, NEVER), ITEMS(DEFAULT)},
     {KIND(COMPACTED_COPY, ">compact:", 13), OF(STREAM, AS_SOURCE, WITH_OWNER),
      RECORDS(OF_OWNER, OF_SOURCE, WITH_OWNER, SAME_SHARDS), .derived = true},
+    {KIND(KAFKA_TRANSACTIONS, "@transactions:", 15), OF(KAFKA_GROUPS, FOR_NODES, NEVER),
+     ITEMS(DEFAULT)},
 };
 _Static_assert(ARRAY_LEN(kinds) == INTERNAL_TYPE_COUNT, "every kind has a row");
 

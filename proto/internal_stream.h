@@ -26,6 +26,7 @@ enum internal_type {
     INTERNAL_LOG_EVENTS,
     INTERNAL_KAFKA_GROUPS,
     INTERNAL_COMPACTED_COPY,
+    INTERNAL_KAFKA_TRANSACTIONS,
     INTERNAL_TYPE_COUNT
 };
 
@@ -34,7 +35,7 @@ enum internal_owner {
     INTERNAL_OF_APPLICATION,  /* key: its name. It also holds the application's lease tables */
     INTERNAL_OF_JOB,          /* key: the name of the job or layer */
     INTERNAL_OF_LOG_GROUP,    /* key: the hash of its name, in hex */
-    INTERNAL_OF_KAFKA_GROUPS, /* key: a slot that several consumer groups share */
+    INTERNAL_OF_KAFKA_GROUPS, /* key: a slot that consumer groups or transactional ids share */
     INTERNAL_OF_STREAM        /* key: the id of the stream that was compacted, in hex */
 };
 

@@ -102,6 +102,8 @@
       MESSAGE, READS) \
     X(KAFKA_GROUP_CHANGE, 154, kafka_group_change, kafka_group_change, kafka_group_change_reply, \
       CALL, kafka_group_change, MESSAGE, CHANGES) \
+    X(TRANSACTION_END, 158, transaction_end, transaction_end, empty, OWN, transaction_end, NONE, \
+      CHANGES) /* only from a node */ \
     X(JOB_METRICS, 156, job_metrics, job_metrics, empty, CALL, control, MESSAGE, READS) \
     X(QUOTA_CHANGE, 190, quota_change, quota_change, quota_reply, CALL, control, MESSAGE, CHANGES) \
     X(QUOTA_LIST, 192, quota_list, quota_list, quota_list_reply, CALL, control, MESSAGE, READS) \

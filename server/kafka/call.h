@@ -71,7 +71,7 @@ bool kafka_call_is_full(const struct kafka_call *call);
 
 /* ---- state that outlives a call ---- */
 
-enum kafka_slot_id { KAFKA_SLOT_PRODUCE, KAFKA_SLOT_FETCH, KAFKA_SLOTS };
+enum kafka_slot_id { KAFKA_SLOT_PRODUCE, KAFKA_SLOT_FETCH, KAFKA_SLOT_TRANSACTIONS, KAFKA_SLOTS };
 
 /* Initially zero. `release` runs when the connection or the lane's front has closed and all its
  * calls have been freed. Slots are released in descending order. */

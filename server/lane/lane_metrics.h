@@ -50,6 +50,22 @@
     X(fenced_producers, "fenced_producers", "gauge", \
       "Exactly-once producers (one per application and source shard) tracked by the replicas on " \
       "this node.") \
+    X(transactions_committed_total, "transactions_committed_total", "counter", \
+      "Kafka transactions that this node's coordinators committed.") \
+    X(transactions_aborted_total, "transactions_aborted_total", "counter", \
+      "Kafka transactions that this node's coordinators aborted, for any reason.") \
+    X(transactions_timed_out_total, "transactions_timed_out_total", "counter", \
+      "Kafka transactions aborted because of their timeout.") \
+    X(transactions_forced_total, "transactions_forced_total", "counter", \
+      "Kafka transactions that an operator ended without their coordinator.") \
+    X(transactional_ids_evicted_total, "transactional_ids_evicted_total", "counter", \
+      "Idle transactional ids deleted early because their coordinator was full.") \
+    X(transaction_joins_refused_total, "transaction_joins_refused_total", "counter", \
+      "Transactional batches refused because a shard has too many open or aborted transactions.") \
+    X(transaction_orphans_total, "transaction_orphans_total", "counter", \
+      "Transactions that a participant aborted because their coordinator did not know them.") \
+    X(aborted_records_total, "aborted_records_total", "counter", \
+      "Records of aborted transactions, in the shards that this node led.") \
     X(put_slowed_total, "put_slowed_total", "counter", \
       "Batches delayed by backpressure because a live replica was too far behind.") \
     X(reads_throttled_total, "reads_throttled_total", "counter", \

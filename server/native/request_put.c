@@ -23,6 +23,11 @@ void request_put(struct request *r, const struct frame *f)
     r->u.put.largest_record = m->largest_record;
     r->u.put.kib = m->kib;
     r->u.put.put_units = m->put_units;
+    if (m->transaction != NULL) {
+        r->message = xstrdup(m->transaction->transactional_id);
+        r->u.put.kafka_producer = m->transaction->producer_id;
+        r->u.put.joins_implicitly = m->transaction->implicit;
+    }
     unpack_buffer_end(&buffer, m);
     if (r->payload_len < BATCH_HEADER_SIZE) {
         request_error(r, SLUICE_E_INVALID, "the batch is missing", 0, 0);

@@ -30,6 +30,7 @@
 #include "server/node/node_impl.h"
 #include "server/oidc/sign_on.h"
 #include "server/shard/shard.h"
+#include "server/shard/shard_transactions.h"
 #include "server/tiering/store/lane_store.h"
 #include "server/tiering/store/store_role.h"
 #include "server/work/work.h"
@@ -300,6 +301,7 @@ static void tick(struct env_timer *t)
         struct shard *s;
         LIST_FOREACH (s, &l->shards, others) {
             shard_retention_step(s);
+            shard_transactions_check(s);
         }
         lane_forget_deleted(l);
     }

@@ -12,13 +12,14 @@ struct producer {
     uint8_t id[DEDUPE_ID];
     uint32_t epoch;
     uint8_t n;                                   /* numbers in the window: newest at [n - 1] */
+    bool pinned;                                 /* it has records in an open transaction */
     uint64_t last;                               /* sequence of the newest */
     struct dedupe_numbers window[DEDUPE_WINDOW]; /* consecutive sequences last - n + 1 .. last */
     struct producer *idler, *busier;             /* list in log order */
 };
 
 struct dedupe {
-    uint32_t producers_max, count;
+    uint32_t producers_max, count, pinned;
     uint64_t expiry_ms, forgotten;
     struct id_table producers;
     struct producer *idlest, *busiest;
@@ -116,9 +117,29 @@ static bool expired(const struct dedupe *d, const struct producer *p, uint64_t t
 void dedupe_expire(struct dedupe *d, uint64_t time_ms)
 {
     for (; d != NULL; d = d->kafka) {
-        while (d->idlest != NULL && expired(d, d->idlest, time_ms)) {
+        while (d->idlest != NULL && expired(d, d->idlest, time_ms) && !d->idlest->pinned) {
             forget(d, d->idlest);
         }
+    }
+}
+
+/* Pinned producers do not count, so that they cannot displace all the others. */
+static void evict_excess(struct dedupe *d)
+{
+    for (struct producer *p = d->idlest, *next; d->count - d->pinned > d->producers_max; p = next) {
+        next = p->busier;
+        if (!p->pinned) {
+            forget(d, p);
+        }
+    }
+}
+
+void dedupe_pin(struct dedupe *d, const uint8_t id[DEDUPE_ID], bool pinned)
+{
+    struct producer *p = d->kafka != NULL ? find(d->kafka, id) : NULL;
+    if (p != NULL) {
+        d->kafka->pinned += (uint32_t)pinned - (uint32_t)p->pinned;
+        p->pinned = pinned;
     }
 }
 
@@ -126,9 +147,7 @@ void dedupe_set_bounds(struct dedupe *d, uint32_t producers_max, uint64_t expiry
 {
     d->producers_max = producers_max;
     d->expiry_ms = expiry_ms;
-    while (d->count > producers_max) {
-        forget(d, d->idlest);
-    }
+    evict_excess(d);
     if (d->kafka != NULL) {
         dedupe_set_bounds(d->kafka, producers_max, expiry_ms);
     }
@@ -233,9 +252,7 @@ static void kafka_record(struct dedupe *table, const struct dedupe_key *k,
     window_append(p, numbers);
     p->epoch = k->epoch;
     p->last = kafka_next_sequence(k);
-    while (table->count > table->producers_max) {
-        forget(table, table->idlest);
-    }
+    evict_excess(table);
 }
 
 /* ---- native sequences ---- */

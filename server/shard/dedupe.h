@@ -71,6 +71,8 @@ enum dedupe_kafka_status dedupe_kafka_status(const struct dedupe *d);
 struct dedupe *dedupe_kafka(const struct dedupe *d);
 /* Returns that table, and creates it if necessary. This requires feature level 13. */
 struct dedupe *dedupe_kafka_open(struct dedupe *d);
+/* Sets whether a Kafka producer is exempt from eviction. An unknown one is ignored. */
+void dedupe_pin(struct dedupe *d, const uint8_t id[DEDUPE_ID], bool pinned);
 
 /* A page carries Kafka's producers to the next shard:
  *   u32 producers before this page | u32 producers in all pages | a snapshot part

@@ -46,6 +46,9 @@ struct put {
     uint32_t kafka_bytes, largest_record, kib, put_units; /* proto/sluice.proto */
     bool slowed;                  /* it waited for a replica, which counts once */
     uint64_t first_offset, time_ms;
+    /* From Put.transaction. The transactional id is the request's `message`. */
+    int64_t kafka_producer;
+    bool joins_implicitly;
 };
 
 struct fetch {
@@ -102,6 +105,7 @@ struct request {
     bool strip_extras;            /* its client has not sent Hello.extras */
     bool log_only;                /* FETCH, POSITION: the stream's compacted copy is ignored */
     uint32_t accepts;             /* FETCH, POSITION, SUBSCRIBE: enum batch_accepts */
+    bool uncommitted, with_transactions; /* FETCH, POSITION: proto/sluice.proto */
     uint8_t front_use;            /* enum front_use: which action of a front may permit it */
     const struct caller *caller;  /* its connection's or its delegation's; any lane may read it */
     struct delegation *delegation; /* owned; NULL unless sent for a user or for a job */
@@ -222,6 +226,7 @@ bool request_read_shard(struct request *r, const struct frame *f);
 void request_kafka_coordinate(struct request *r, const struct frame *f);
 void request_kafka_groups(struct request *r, const struct frame *f);
 void request_kafka_group_change(struct request *r, const struct frame *f);
+void request_transaction_end(struct request *r, const struct frame *f);
 void request_topic_config(struct request *r, const struct frame *f); /* server/kafka/admin/ */
 /* request_subscribe.c */
 void request_subscribe(struct request *r, const struct frame *f);

@@ -7,6 +7,7 @@
 
 #include "proto/base.h"
 #include "server/shard/heat.h"
+#include "server/shard/shard_transactions.h"
 
 struct shard *shard_find(struct lane *l, uint64_t group)
 {
@@ -73,6 +74,10 @@ static void sink_apply(void *arg, uint64_t index, uint64_t term, const void *dat
     struct shard_entry e;
     if (!shard_entry_decode(&e, data, len)) {
         stop_format(s, index);
+        return;
+    }
+    if (e.kind == SHARD_ENTRY_BEGIN || e.kind == SHARD_ENTRY_END) {
+        shard_transactions_apply(s, &e);
         return;
     }
     uint64_t first = s->state.first;
@@ -209,6 +214,9 @@ static void sink_role(void *arg)
         s->time_ahead = false;
         s->lane->metrics.time_ahead--;
     }
+    if (new_term || !ready) {
+        shard_transactions_stop(s);
+    }
     if (!ready && !STAILQ_EMPTY(&s->queue)) {
         shard_put_reject_queue(s, leading ? SLUICE_E_NOT_READY : SLUICE_E_NOT_LEADER);
     }
@@ -263,6 +271,7 @@ static void finish_close(struct shard *s)
         id_table_deinit(&s->in_flight->newest);
     }
     free(s->in_flight);
+    free(s->participant);
     free(s->lock_reason);
     heat_free(s->heat);
     usage_counts_release(&s->usage);
@@ -327,6 +336,7 @@ void shard_close(struct shard *s, bool remove, void (*closed)(struct lane *l))
     s->closed = closed;
     s->ready = false;
     int code = remove ? SLUICE_E_NOT_LEADER : SLUICE_E_SHUTTING_DOWN;
+    shard_transactions_stop(s);
     shard_put_reject_queue(s, code);
     shard_fetch_reject(s, code);
     shard_push_reject(s, code);

@@ -122,6 +122,7 @@ struct shard {
     struct gate_waiter log_waiter; /* the first put of `queue` waits for its user's log memory */
     /* The connection that has read furthest and how far; until when readers share batches. */
     uint64_t front_reader, front_offset, sharing_until_ms;
+    struct shard_participant *participant; /* shard_transactions.c; NULL until it needs one */
 };
 
 struct shard_open_options {
@@ -137,6 +138,13 @@ struct shard *shard_find(struct lane *l, uint64_t group);
 int shard_open(struct lane *l, const struct shard_open_options *o, struct shard **out);
 /* Waiters are answered; closed (may be NULL) runs after it was freed. */
 void shard_close(struct shard *s, bool remove, void (*closed)(struct lane *l));
+/* Returns the offset at which readers of committed records stop. It never decreases. */
+static inline uint64_t shard_stable_offset(const struct shard *s)
+{
+    const struct shard_state *x = &s->state;
+    return x->transactions == NULL ? x->next
+                                   : transactions_stable_offset(x->transactions, x->first, x->next);
+}
 /* For fetches: keeps the shard until shard_unpin(). */
 void shard_pin(struct shard *s);
 void shard_unpin(struct shard *s);
@@ -216,6 +224,8 @@ bool shard_load(const struct shard *s, struct heat_rates *out);
 void shard_put(struct shard *s, struct request *r);
 void shard_put_pump(struct shard *s);                 /* proposes what is queued as far as there is room */
 void shard_put_reject_queue(struct shard *s, int code);
+/* Counts the load of a put that has just arrived and must wait. */
+void shard_put_count_queued(struct shard *s, const struct request *r);
 void shard_put_closed(struct shard *s);               /* CLOSE was applied: what waited in the queue is told */
 /* shard_fetch.c */
 void shard_fetch(struct shard *s, struct request *r);

@@ -54,6 +54,7 @@ struct shard_batches {
     bool remote;                         /* converted batches are compressed with LZ4 */
     bool from_horizon;                   /* a dense run of the copy may begin after the offset */
     bool keeps_size;                     /* its calls are limited, so pacing must not shrink it */
+    bool uncommitted;                    /* it also gets open and aborted transactions */
     bool for_kinesis;                    /* see struct backlog_read */
     uint64_t connection;                 /* of the last read */
     /* The batch that has `needs_offset` takes `needs_bytes` of fetch-memory when converted. */

@@ -130,6 +130,11 @@ size_t shard_entry_encode(const struct shard_entry *e, uint8_t out[SHARD_ENTRY_M
     case SHARD_ENTRY_RESTORING:
         put_u64(body, e->offset);
         return SHARD_ENTRY_HEADER + 8;
+    case SHARD_ENTRY_BEGIN:
+    case SHARD_ENTRY_END:
+        transaction_key_encode(&e->transaction, body);
+        body[TRANSACTION_KEY_SIZE] = e->commit;
+        return SHARD_ENTRY_HEADER + TRANSACTION_KEY_SIZE + (e->kind == SHARD_ENTRY_END);
     case SHARD_ENTRY_RESTORED:
     case SHARD_ENTRY_ITEMS: break;
     }
@@ -215,6 +220,20 @@ bool shard_entry_decode(struct shard_entry *e, const uint8_t *data, size_t n)
         e->page = body;
         e->page_len = len;
         return dedupe_page_check(body, len, &(uint32_t){0});
+    case SHARD_ENTRY_BEGIN:
+        if (len <= TRANSACTION_KEY_SIZE) {
+            return false;
+        }
+        e->page = body + TRANSACTION_KEY_SIZE;
+        e->page_len = len - TRANSACTION_KEY_SIZE;
+        return transaction_key_decode(&e->transaction, body) &&
+               transactional_id_is_valid(e->page, e->page_len);
+    case SHARD_ENTRY_END:
+        if (len != TRANSACTION_KEY_SIZE + 1 || body[TRANSACTION_KEY_SIZE] > 1) {
+            return false;
+        }
+        e->commit = body[TRANSACTION_KEY_SIZE] == 1;
+        return transaction_key_decode(&e->transaction, body);
     case SHARD_ENTRY_RESTORED:
         e->snapshot = body;
         e->snapshot_len = len;

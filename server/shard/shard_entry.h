@@ -16,6 +16,8 @@
  *   RESTORING body = u64 offset                     an empty shard takes a backup's batches from there
  *   RESTORED body = snapshot (shard_state.h)        replaces OPEN in a restored shard
  *   PRODUCERS body = page (dedupe.h)                before OPEN: the predecessor's Kafka producers
+ *   BEGIN    body = transaction | transactional id  level 15: its producer's batches belong to it
+ *   END      body = transaction | u8 commit         level 15 (transactions.h)
  *   OPEN     body = identity | settings             the first entry of every shard: who it is; before it no batch is taken
  *   identity = u64 group | 16 stream id | u32 shard | u32 n_parents | u32 parents[2] | u64 created_s | 16 first hash key | 16 last hash key
  *   settings = u64 version | u32 retention_hours | u32 flags (1: limits off, 2: sealed by a KMS key, 4: items) | u32 record_max | u32 producers_max | u64 producer_expiry_ms
@@ -36,13 +38,15 @@
 
 #include "proto/batch.h"
 #include "server/shard/fences.h"
+#include "server/shard/transactions.h"
 #include "server/tiering/shard/manifest.h"
 
 enum shard_entry_kind { SHARD_ENTRY_SETTINGS = 2, SHARD_ENTRY_TRIM = 3, SHARD_ENTRY_CLOSE = 4, SHARD_ENTRY_TICK = 5, SHARD_ENTRY_OPEN = 6, SHARD_ENTRY_CLOCK = 7,
                         SHARD_ENTRY_ITEMS = 8, SHARD_ENTRY_FENCE = 9, SHARD_ENTRY_FORGET = 10,
                         SHARD_ENTRY_STORED = 11, SHARD_ENTRY_PAGED = 12, SHARD_ENTRY_RELEASE = 13,
                         SHARD_ENTRY_RETRACT = 14, SHARD_ENTRY_RESTORING = 15,
-                        SHARD_ENTRY_RESTORED = 16, SHARD_ENTRY_PRODUCERS = 17 };
+                        SHARD_ENTRY_RESTORED = 16, SHARD_ENTRY_PRODUCERS = 17,
+                        SHARD_ENTRY_BEGIN = 18, SHARD_ENTRY_END = 19 };
 enum { SHARD_CLOCK_LEVEL = 5, SHARD_FENCE_LEVEL = 8, SHARD_ITEMS_SEALED_LEVEL = 8 }; /* feature levels of the cluster from which on CLOCK, FENCE and FORGET, and ITEMS with sealed values may be proposed */
 enum { SHARD_ENTRY_HEADER = 16, SHARD_IDENTITY_SIZE = 80, SHARD_SETTINGS_SIZE = 32, SHARD_KEY_SIZE = 16,
        SHARD_ENTRY_MAX = SHARD_ENTRY_HEADER + SHARD_IDENTITY_SIZE + SHARD_SETTINGS_SIZE + SHARD_KEY_SIZE,
@@ -80,11 +84,13 @@ struct shard_entry {
     uint64_t offset;                      /* RELEASE, RETRACT, RESTORING */
     const uint8_t *snapshot;              /* RESTORED: it lies in the entry's bytes */
     size_t snapshot_len;
-    const uint8_t *page;                  /* PRODUCERS: it points into the entry */
+    const uint8_t *page;                  /* PRODUCERS, or BEGIN's id: it points into the entry */
     size_t page_len;
+    struct transaction_key transaction;   /* BEGIN, END */
+    bool commit;                          /* END */
 };
 
-/* For PRODUCERS, the caller appends the page.
+/* For PRODUCERS and BEGIN, the caller appends the page.
  * Bytes written. ITEMS, which has no largest size, is written by shard_entry_items(). */
 size_t shard_entry_encode(const struct shard_entry *e, uint8_t out[SHARD_ENTRY_MAX]);
 /* False: malformed or of an unknown version or kind. */

@@ -17,6 +17,7 @@
 #include "server/shard/shard.h"
 #include "server/shard/shard_put_kafka.h"
 #include "server/shard/shard_quota.h"
+#include "server/shard/shard_transactions.h"
 #include "server/tiering/shard/tier_guard.h"
 #include "sluice.pb-c.h"
 #include "server/tiering/store/lane_store.h"
@@ -359,7 +360,9 @@ static bool step_put(struct shard *s, struct request *r)
         }
         return false;
     }
-    if (settle_producer(s, r, time_ms)) {
+    bool transactional = r->message != NULL;
+    if ((transactional && shard_transactions_follow_join(s, r)) || settle_producer(s, r, time_ms) ||
+        (transactional && !shard_transactions_admit(s, r))) {
         return true;
     }
     if (s->lane->map != NULL && s->lane->map->has_excess && refused_by_storage_quota(s, r)) {
@@ -570,8 +573,9 @@ static bool check_batch(struct shard *s, struct request *r)
     if (rc == 0 && (hash_compare(&h->hash_min, &state->identity.first) < 0 || hash_compare(&h->hash_max, &state->identity.last) > 0)) {
         rc = SLUICE_E_WRONG_SHARD;
     }
-    if (rc == 0 && (h->extras_len | h->flags) != 0) {
+    if (rc == 0 && ((h->extras_len | h->flags) != 0 || r->message != NULL)) {
         rc = check_feature_level(s, r, &why);
+        rc = rc == 0 ? shard_transactions_check_put(r, &why) : rc;
     }
     if (rc != 0) {
         if ((rc == SLUICE_E_WRONG_SHARD || rc == SLUICE_E_TOO_LARGE) && settle_refused_retry(s, r)) {
@@ -585,7 +589,7 @@ static bool check_batch(struct shard *s, struct request *r)
 
 /* The load of a put that waits behind others counts when it comes: later its draws are gone. If
  * batches are missing before it, they may be in the queue. */
-static void count_queued(struct shard *s, const struct request *r)
+void shard_put_count_queued(struct shard *s, const struct request *r)
 {
     const struct put *put = &r->u.put;
     struct dedupe_key key;
@@ -623,7 +627,7 @@ void shard_put(struct shard *s, struct request *r)
         return;
     }
     if (!STAILQ_EMPTY(&s->queue)) {
-        count_queued(s, r);
+        shard_put_count_queued(s, r);
     } else if (step_put(s, r)) {
         return;
     }

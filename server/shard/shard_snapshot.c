@@ -20,7 +20,8 @@ enum {
     FLAG_KAFKA = 512,
     FLAG_DELAY = 1024, /* u64 expiry_delay_ms follows highest_ms (level 15) */
     FLAG_LOSSES = 2048,
-    FLAGS_KNOWN = 31 | FLAG_HIGHEST | FLAG_KAFKA | FLAG_DELAY | FLAG_LOSSES,
+    FLAG_TRANSACTIONS = 4096,
+    FLAGS_KNOWN = 31 | FLAG_HIGHEST | FLAG_KAFKA | FLAG_DELAY | FLAG_LOSSES | FLAG_TRANSACTIONS,
     AT_IDENTITY = 8,
     AT_SETTINGS = AT_IDENTITY + SHARD_IDENTITY_SIZE,
     AT_FIRST = AT_SETTINGS + SHARD_SETTINGS_SIZE,
@@ -41,12 +42,16 @@ uint8_t *shard_snapshot_encode(const struct shard_state *s, uint32_t *len)
     sluice_assert(items == 0 || fences == 0);
     bool tiered = s->manifest.n > 0;
     const struct dedupe *kafka = dedupe_kafka(s->dedupe);
-    struct out_buffer losses = {0};
-    if (s->losses != NULL && !s->losses->local) {
-        shard_losses_encode(s->losses, &losses);
+    struct out_buffer lists = {0};
+    bool has_losses = s->losses != NULL && !s->losses->local;
+    if (has_losses) {
+        shard_losses_encode(s->losses, &lists);
     }
-    size_t at_losses = FIXED_SIZE + (tiered ? manifest_encoded_size(&s->manifest) : 0);
-    size_t at_highest = at_losses + losses.len;
+    if (s->transactions != NULL) {
+        transactions_encode(s->transactions, &lists);
+    }
+    size_t at_lists = FIXED_SIZE + (tiered ? manifest_encoded_size(&s->manifest) : 0);
+    size_t at_highest = at_lists + lists.len;
     uint64_t delay_ms = s->settings.expiry_delay_ms;
     size_t at_delay = at_highest + (s->highest_ms != 0 ? sizeof s->highest_ms : 0);
     size_t at_kafka = at_delay + (delay_ms != 0 ? sizeof delay_ms : 0);
@@ -55,13 +60,14 @@ uint8_t *shard_snapshot_encode(const struct shard_state *s, uint32_t *len)
     uint8_t *out = calloc(1, n);
     if (out == NULL || n > UINT32_MAX) {
         free(out);
-        out_free(&losses);
+        out_free(&lists);
         return NULL;
     }
     put_u16(out, items > 0 ? SNAPSHOT_VERSION_ITEMS : fences > 0 ? SNAPSHOT_VERSION_FENCES : SNAPSHOT_VERSION);
     put_u16(out + 2, (uint16_t)((s->opened ? FLAG_OPENED : 0) | (s->closed ? FLAG_CLOSED : 0) |
                                 (tiered ? FLAG_MANIFEST : 0) | (s->restoring ? FLAG_RESTORING : 0) |
-                                (losses.len > 0 ? FLAG_LOSSES : 0) |
+                                (has_losses ? FLAG_LOSSES : 0) |
+                                (s->transactions != NULL ? FLAG_TRANSACTIONS : 0) |
                                 (s->restored ? FLAG_RESTORED : 0) |
                                 (s->highest_ms != 0 ? FLAG_HIGHEST : 0) |
                                 (delay_ms != 0 ? FLAG_DELAY : 0) |
@@ -79,9 +85,9 @@ uint8_t *shard_snapshot_encode(const struct shard_state *s, uint32_t *len)
     if (tiered) {
         manifest_encode(&s->manifest, out + FIXED_SIZE);
     }
-    if (losses.len > 0) {
-        memcpy(out + at_losses, losses.data, losses.len);
-        out_free(&losses);
+    if (lists.len > 0) {
+        memcpy(out + at_lists, lists.data, lists.len);
+        out_free(&lists);
     }
     if (s->highest_ms != 0) {
         put_u64(out + at_highest, s->highest_ms);
@@ -179,6 +185,9 @@ bool shard_snapshot_decode(struct shard_state *s, const uint8_t *data, size_t n)
     if ((flags & FLAG_LOSSES) != 0) {
         s->losses = shard_losses_decode(&rest);
     }
+    if ((flags & FLAG_TRANSACTIONS) != 0) {
+        s->transactions = transactions_decode(&rest);
+    }
     if ((flags & FLAG_HIGHEST) != 0) {
         s->highest_ms = cursor_u64(&rest);
         rest.bad |= s->highest_ms == 0;
@@ -202,6 +211,10 @@ bool shard_snapshot_decode(struct shard_state *s, const uint8_t *data, size_t n)
     }
     if (dedupe_decode(s->dedupe, rest.p, dedupe) != dedupe) {
         return false;
+    }
+    for (size_t i = 0; s->transactions != NULL && i < s->transactions->n_open; i++) {
+        const struct open_transaction *t = &s->transactions->open[i];
+        dedupe_pin(s->dedupe, t->key.producer, t->records > 0);
     }
     if (s->opened && !s->closed) { /* a closed one forgets nobody */
         dedupe_set_bounds(s->dedupe, s->settings.producers_max, s->settings.producer_expiry_ms);

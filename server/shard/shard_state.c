@@ -22,6 +22,8 @@ void shard_state_deinit(struct shard_state *s)
     manifest_deinit(&s->manifest);
     free(s->losses);
     s->losses = NULL;
+    transactions_free(s->transactions);
+    s->transactions = NULL;
 }
 
 bool shard_batch_key(const struct batch_header *h, struct dedupe_key *k)
@@ -64,6 +66,9 @@ void shard_state_batch(struct shard_state *s, const struct batch_header *h)
         struct dedupe_numbers numbers = { .offset = h->first_offset, .time_ms = h->time_ms, .count = h->record_count };
         bool consistent = dedupe_record(s->dedupe, &k, &numbers);
         sluice_assert(consistent || s->ignore_producers);
+        if (s->transactions != NULL && transactions_add_batch(s->transactions, h)) {
+            dedupe_pin(s->dedupe, k.id, true);
+        }
     } else {
         dedupe_expire(s->dedupe, s->time_ms);
     }
@@ -87,6 +92,7 @@ static unsigned trim(struct shard_state *s, uint64_t to)
     }
     s->first = to;
     manifest_trim(&s->manifest, to);
+    transactions_trim(&s->transactions, to);
     return SHARD_EFFECT_TRIM;
 }
 
@@ -109,6 +115,38 @@ static unsigned write_items(struct shard_state *s, const struct shard_entry *e)
     case ITEMS_CONFLICT: return SHARD_EFFECT_CONFLICT;
     case ITEMS_FULL: return SHARD_EFFECT_FULL;
     default: return 0;
+    }
+}
+
+static unsigned end_transaction(struct shard_state *s, struct transaction_key key, bool commit)
+{
+    if (!transactions_end(&s->transactions, &key, commit, s->first)) {
+        return 0;
+    }
+    dedupe_pin(s->dedupe, key.producer, false);
+    if (s->opened && !s->closed) { /* as a replica does when it loads a snapshot */
+        dedupe_set_bounds(s->dedupe, s->settings.producers_max, s->settings.producer_expiry_ms);
+    }
+    return SHARD_EFFECT_ENDED;
+}
+
+/* A coordinator ends one transaction before it begins the next, so it has lost an earlier one. */
+static unsigned begin_transaction(struct shard_state *s, const struct shard_entry *e)
+{
+    const struct open_transaction *old =
+        transactions_find(s->transactions, e->transaction.producer);
+    if (old != NULL && old->key.serial == e->transaction.serial) {
+        return 0;
+    }
+    unsigned effects = old != NULL ? end_transaction(s, old->key, false) : 0;
+    transactions_begin(&s->transactions, &e->transaction, e->page, e->page_len, s->time_ms);
+    return effects;
+}
+
+void shard_state_abort_transactions(struct shard_state *s)
+{
+    while (s->transactions != NULL && s->transactions->n_open > 0) {
+        end_transaction(s, s->transactions->open[0].key, false);
     }
 }
 
@@ -225,6 +263,10 @@ unsigned shard_state_entry(struct shard_state *s, const struct shard_entry *e)
             dedupe_page_apply(s->dedupe, e->page, e->page_len);
         }
         return 0;
+    case SHARD_ENTRY_BEGIN:
+        return begin_transaction(s, e);
+    case SHARD_ENTRY_END:
+        return end_transaction(s, e->transaction, e->commit);
     case SHARD_ENTRY_ITEMS:
         return write_items(s, e);
     case SHARD_ENTRY_FENCE:

@@ -28,12 +28,14 @@ struct shard_state {
     struct dedupe *dedupe;
     struct items *items;              /* NULL: none was ever written */
     struct shard_losses *losses;      /* of its restore (shard_losses.h); NULL: none */
+    struct transactions *transactions; /* NULL: none is open, and no aborted record is kept */
     bool ignore_producers;            /* simulator: rule F20 switched off */
 };
 
 /* What an entry changed, for the replica around the machine. */
 enum shard_effect { SHARD_EFFECT_TRIM = 1, SHARD_EFFECT_OPEN = 2, SHARD_EFFECT_SETTINGS = 4, SHARD_EFFECT_CLOSE = 8,
                     SHARD_EFFECT_RELEASE = 64, SHARD_EFFECT_RESTORED = 128,
+                    SHARD_EFFECT_ENDED = 256, /* a transaction */
                     SHARD_EFFECT_CONFLICT = 16, SHARD_EFFECT_FULL = 32 }; /* the last two: an ITEMS entry changed nothing, and why */
 
 void shard_state_init(struct shard_state *s);
@@ -43,15 +45,19 @@ void shard_state_deinit(struct shard_state *s);
 void shard_state_batch(struct shard_state *s, const struct batch_header *h);
 /* Any other entry; returns shard_effect bits. */
 unsigned shard_state_entry(struct shard_state *s, const struct shard_entry *e);
+/* Aborts every open transaction, for a restore. */
+void shard_state_abort_transactions(struct shard_state *s);
 /* The key of a batch's producer, without `from`; false if it is not idempotent. */
 bool shard_batch_key(const struct batch_header *h, struct dedupe_key *k);
 
 /* ---- snapshot (shard_snapshot.c) ----
  * u16 version | u16 flags (1 opened, 2 closed, 4 manifest, 8 restoring, 16 restored,
- *   256 highest timestamp, 512 Kafka's producers, 1024 expiry delay, 2048 losses)
+ *   256 highest timestamp, 512 Kafka's producers, 1024 expiry delay, 2048 losses,
+ *   4096 transactions)
  * | u32 length of all | identity | settings | u64 first | u64 next | u64 time | u64 reshard | u32 n_children | u32 children[2]
  * | [flag 4: manifest (manifest.h), if it has references]
  * | [flag 2048: losses (shard_losses.h)]
+ * | [flag 4096: transactions (transactions.h)]
  * | [flag 256: u64 highest_ms] | [flag 1024: u64 expiry_delay_ms]
  * | [flag 512: Kafka's producers (dedupe.h)]
  * | dedupe (dedupe.h) | [version 2: items (items.h) | u32 their length] | [version 3: fenced producers (fences.h) | u32 their length]

@@ -5,45 +5,45 @@
 
 #define S struct kafka_produce_request_partition_data
 KAFKA_DEFINE(kafka_produce_request_partition_data, 9,
-    {offsetof(S, index), KAFKA_KIND_INT32, 0, 3, 9, 127, 0, NULL},
-    {offsetof(S, records), KAFKA_KIND_BYTES, 0, 3, 9, 0, 0, NULL})
+    {offsetof(S, index), KAFKA_KIND_INT32, 0, 3, 12, 127, 0, NULL},
+    {offsetof(S, records), KAFKA_KIND_BYTES, 0, 3, 12, 0, 0, NULL})
 #undef S
 #define S struct kafka_produce_request_topic_data
 KAFKA_DEFINE(kafka_produce_request_topic_data, 9,
-    {offsetof(S, name), KAFKA_KIND_STRING, 0, 3, 9, 127, 0, NULL},
-    {offsetof(S, partition_data), KAFKA_KIND_STRUCT, 1, 3, 9, 127, 0, &kafka_produce_request_partition_data_type})
+    {offsetof(S, name), KAFKA_KIND_STRING, 0, 3, 12, 127, 0, NULL},
+    {offsetof(S, partition_data), KAFKA_KIND_STRUCT, 1, 3, 12, 127, 0, &kafka_produce_request_partition_data_type})
 #undef S
 #define S struct kafka_produce_request
 KAFKA_DEFINE(kafka_produce_request, 9,
-    {offsetof(S, transactional_id), KAFKA_KIND_STRING, 0, 3, 9, 3, -1, NULL},
-    {offsetof(S, acks), KAFKA_KIND_INT16, 0, 3, 9, 127, 0, NULL},
-    {offsetof(S, timeout_ms), KAFKA_KIND_INT32, 0, 3, 9, 127, 0, NULL},
-    {offsetof(S, topic_data), KAFKA_KIND_STRUCT, 1, 3, 9, 127, 0, &kafka_produce_request_topic_data_type})
+    {offsetof(S, transactional_id), KAFKA_KIND_STRING, 0, 3, 12, 3, -1, NULL},
+    {offsetof(S, acks), KAFKA_KIND_INT16, 0, 3, 12, 127, 0, NULL},
+    {offsetof(S, timeout_ms), KAFKA_KIND_INT32, 0, 3, 12, 127, 0, NULL},
+    {offsetof(S, topic_data), KAFKA_KIND_STRUCT, 1, 3, 12, 127, 0, &kafka_produce_request_topic_data_type})
 #undef S
 #define S struct kafka_produce_response_batch_index_and_error_message
 KAFKA_DEFINE(kafka_produce_response_batch_index_and_error_message, 9,
-    {offsetof(S, batch_index), KAFKA_KIND_INT32, 0, 8, 9, 127, 0, NULL},
-    {offsetof(S, batch_index_error_message), KAFKA_KIND_STRING, 0, 8, 9, 8, -1, NULL})
+    {offsetof(S, batch_index), KAFKA_KIND_INT32, 0, 8, 12, 127, 0, NULL},
+    {offsetof(S, batch_index_error_message), KAFKA_KIND_STRING, 0, 8, 12, 8, -1, NULL})
 #undef S
 #define S struct kafka_produce_response_partition
 KAFKA_DEFINE(kafka_produce_response_partition, 9,
-    {offsetof(S, index), KAFKA_KIND_INT32, 0, 3, 9, 127, 0, NULL},
-    {offsetof(S, error_code), KAFKA_KIND_INT16, 0, 3, 9, 127, 0, NULL},
-    {offsetof(S, base_offset), KAFKA_KIND_INT64, 0, 3, 9, 127, 0, NULL},
-    {offsetof(S, log_append_time_ms), KAFKA_KIND_INT64, 0, 3, 9, 127, -1, NULL},
-    {offsetof(S, log_start_offset), KAFKA_KIND_INT64, 0, 5, 9, 127, -1, NULL},
-    {offsetof(S, record_errors), KAFKA_KIND_STRUCT, 1, 8, 9, 127, 0, &kafka_produce_response_batch_index_and_error_message_type},
-    {offsetof(S, error_message), KAFKA_KIND_STRING, 0, 8, 9, 8, -1, NULL})
+    {offsetof(S, index), KAFKA_KIND_INT32, 0, 3, 12, 127, 0, NULL},
+    {offsetof(S, error_code), KAFKA_KIND_INT16, 0, 3, 12, 127, 0, NULL},
+    {offsetof(S, base_offset), KAFKA_KIND_INT64, 0, 3, 12, 127, 0, NULL},
+    {offsetof(S, log_append_time_ms), KAFKA_KIND_INT64, 0, 3, 12, 127, -1, NULL},
+    {offsetof(S, log_start_offset), KAFKA_KIND_INT64, 0, 5, 12, 127, -1, NULL},
+    {offsetof(S, record_errors), KAFKA_KIND_STRUCT, 1, 8, 12, 127, 0, &kafka_produce_response_batch_index_and_error_message_type},
+    {offsetof(S, error_message), KAFKA_KIND_STRING, 0, 8, 12, 8, -1, NULL})
 #undef S
 #define S struct kafka_produce_response_topic
 KAFKA_DEFINE(kafka_produce_response_topic, 9,
-    {offsetof(S, name), KAFKA_KIND_STRING, 0, 3, 9, 127, 0, NULL},
-    {offsetof(S, partition_responses), KAFKA_KIND_STRUCT, 1, 3, 9, 127, 0, &kafka_produce_response_partition_type})
+    {offsetof(S, name), KAFKA_KIND_STRING, 0, 3, 12, 127, 0, NULL},
+    {offsetof(S, partition_responses), KAFKA_KIND_STRUCT, 1, 3, 12, 127, 0, &kafka_produce_response_partition_type})
 #undef S
 #define S struct kafka_produce_response
 KAFKA_DEFINE(kafka_produce_response, 9,
-    {offsetof(S, responses), KAFKA_KIND_STRUCT, 1, 3, 9, 127, 0, &kafka_produce_response_topic_type},
-    {offsetof(S, throttle_time_ms), KAFKA_KIND_INT32, 0, 3, 9, 127, 0, NULL})
+    {offsetof(S, responses), KAFKA_KIND_STRUCT, 1, 3, 12, 127, 0, &kafka_produce_response_topic_type},
+    {offsetof(S, throttle_time_ms), KAFKA_KIND_INT32, 0, 3, 12, 127, 0, NULL})
 #undef S
 #define S struct kafka_fetch_request_partition
 KAFKA_DEFINE(kafka_fetch_request_partition, 12,
@@ -581,17 +581,144 @@ KAFKA_DEFINE(kafka_delete_records_response, 2,
 #undef S
 #define S struct kafka_init_producer_id_request
 KAFKA_DEFINE(kafka_init_producer_id_request, 2,
-    {offsetof(S, transactional_id), KAFKA_KIND_STRING, 0, 0, 4, 0, 0, NULL},
-    {offsetof(S, transaction_timeout_ms), KAFKA_KIND_INT32, 0, 0, 4, 127, 0, NULL},
-    {offsetof(S, producer_id), KAFKA_KIND_INT64, 0, 3, 4, 127, -1, NULL},
-    {offsetof(S, producer_epoch), KAFKA_KIND_INT16, 0, 3, 4, 127, -1, NULL})
+    {offsetof(S, transactional_id), KAFKA_KIND_STRING, 0, 0, 5, 0, 0, NULL},
+    {offsetof(S, transaction_timeout_ms), KAFKA_KIND_INT32, 0, 0, 5, 127, 0, NULL},
+    {offsetof(S, producer_id), KAFKA_KIND_INT64, 0, 3, 5, 127, -1, NULL},
+    {offsetof(S, producer_epoch), KAFKA_KIND_INT16, 0, 3, 5, 127, -1, NULL})
 #undef S
 #define S struct kafka_init_producer_id_response
 KAFKA_DEFINE(kafka_init_producer_id_response, 2,
-    {offsetof(S, throttle_time_ms), KAFKA_KIND_INT32, 0, 0, 4, 127, 0, NULL},
-    {offsetof(S, error_code), KAFKA_KIND_INT16, 0, 0, 4, 127, 0, NULL},
-    {offsetof(S, producer_id), KAFKA_KIND_INT64, 0, 0, 4, 127, -1, NULL},
-    {offsetof(S, producer_epoch), KAFKA_KIND_INT16, 0, 0, 4, 127, 0, NULL})
+    {offsetof(S, throttle_time_ms), KAFKA_KIND_INT32, 0, 0, 5, 127, 0, NULL},
+    {offsetof(S, error_code), KAFKA_KIND_INT16, 0, 0, 5, 127, 0, NULL},
+    {offsetof(S, producer_id), KAFKA_KIND_INT64, 0, 0, 5, 127, -1, NULL},
+    {offsetof(S, producer_epoch), KAFKA_KIND_INT16, 0, 0, 5, 127, 0, NULL})
+#undef S
+#define S struct kafka_add_partitions_to_txn_request_topic
+KAFKA_DEFINE(kafka_add_partitions_to_txn_request_topic, 3,
+    {offsetof(S, name), KAFKA_KIND_STRING, 0, 0, 3, 127, 0, NULL},
+    {offsetof(S, partitions), KAFKA_KIND_INT32, 1, 0, 3, 127, 0, NULL})
+#undef S
+#define S struct kafka_add_partitions_to_txn_request
+KAFKA_DEFINE(kafka_add_partitions_to_txn_request, 3,
+    {offsetof(S, v3_and_below_transactional_id), KAFKA_KIND_STRING, 0, 0, 3, 127, 0, NULL},
+    {offsetof(S, v3_and_below_producer_id), KAFKA_KIND_INT64, 0, 0, 3, 127, 0, NULL},
+    {offsetof(S, v3_and_below_producer_epoch), KAFKA_KIND_INT16, 0, 0, 3, 127, 0, NULL},
+    {offsetof(S, v3_and_below_topics), KAFKA_KIND_STRUCT, 1, 0, 3, 127, 0, &kafka_add_partitions_to_txn_request_topic_type})
+#undef S
+#define S struct kafka_add_partitions_to_txn_response_partition_result
+KAFKA_DEFINE(kafka_add_partitions_to_txn_response_partition_result, 3,
+    {offsetof(S, partition_index), KAFKA_KIND_INT32, 0, 0, 3, 127, 0, NULL},
+    {offsetof(S, partition_error_code), KAFKA_KIND_INT16, 0, 0, 3, 127, 0, NULL})
+#undef S
+#define S struct kafka_add_partitions_to_txn_response_topic_result
+KAFKA_DEFINE(kafka_add_partitions_to_txn_response_topic_result, 3,
+    {offsetof(S, name), KAFKA_KIND_STRING, 0, 0, 3, 127, 0, NULL},
+    {offsetof(S, results_by_partition), KAFKA_KIND_STRUCT, 1, 0, 3, 127, 0, &kafka_add_partitions_to_txn_response_partition_result_type})
+#undef S
+#define S struct kafka_add_partitions_to_txn_response
+KAFKA_DEFINE(kafka_add_partitions_to_txn_response, 3,
+    {offsetof(S, throttle_time_ms), KAFKA_KIND_INT32, 0, 0, 3, 127, 0, NULL},
+    {offsetof(S, results_by_topic_v3_and_below), KAFKA_KIND_STRUCT, 1, 0, 3, 127, 0, &kafka_add_partitions_to_txn_response_topic_result_type})
+#undef S
+#define S struct kafka_add_offsets_to_txn_request
+KAFKA_DEFINE(kafka_add_offsets_to_txn_request, 3,
+    {offsetof(S, transactional_id), KAFKA_KIND_STRING, 0, 0, 3, 127, 0, NULL},
+    {offsetof(S, producer_id), KAFKA_KIND_INT64, 0, 0, 3, 127, 0, NULL},
+    {offsetof(S, producer_epoch), KAFKA_KIND_INT16, 0, 0, 3, 127, 0, NULL},
+    {offsetof(S, group_id), KAFKA_KIND_STRING, 0, 0, 3, 127, 0, NULL})
+#undef S
+#define S struct kafka_add_offsets_to_txn_response
+KAFKA_DEFINE(kafka_add_offsets_to_txn_response, 3,
+    {offsetof(S, throttle_time_ms), KAFKA_KIND_INT32, 0, 0, 3, 127, 0, NULL},
+    {offsetof(S, error_code), KAFKA_KIND_INT16, 0, 0, 3, 127, 0, NULL})
+#undef S
+#define S struct kafka_end_txn_request
+KAFKA_DEFINE(kafka_end_txn_request, 3,
+    {offsetof(S, transactional_id), KAFKA_KIND_STRING, 0, 0, 5, 127, 0, NULL},
+    {offsetof(S, producer_id), KAFKA_KIND_INT64, 0, 0, 5, 127, 0, NULL},
+    {offsetof(S, producer_epoch), KAFKA_KIND_INT16, 0, 0, 5, 127, 0, NULL},
+    {offsetof(S, committed), KAFKA_KIND_BOOL, 0, 0, 5, 127, 0, NULL})
+#undef S
+#define S struct kafka_end_txn_response
+KAFKA_DEFINE(kafka_end_txn_response, 3,
+    {offsetof(S, throttle_time_ms), KAFKA_KIND_INT32, 0, 0, 5, 127, 0, NULL},
+    {offsetof(S, error_code), KAFKA_KIND_INT16, 0, 0, 5, 127, 0, NULL},
+    {offsetof(S, producer_id), KAFKA_KIND_INT64, 0, 5, 5, 127, -1, NULL},
+    {offsetof(S, producer_epoch), KAFKA_KIND_INT16, 0, 5, 5, 127, -1, NULL})
+#undef S
+#define S struct kafka_write_txn_markers_request_writable_marker_topic
+KAFKA_DEFINE(kafka_write_txn_markers_request_writable_marker_topic, 1,
+    {offsetof(S, name), KAFKA_KIND_STRING, 0, 1, 1, 127, 0, NULL},
+    {offsetof(S, partition_indexes), KAFKA_KIND_INT32, 1, 1, 1, 127, 0, NULL})
+#undef S
+#define S struct kafka_write_txn_markers_request_writable_marker
+KAFKA_DEFINE(kafka_write_txn_markers_request_writable_marker, 1,
+    {offsetof(S, producer_id), KAFKA_KIND_INT64, 0, 1, 1, 127, 0, NULL},
+    {offsetof(S, producer_epoch), KAFKA_KIND_INT16, 0, 1, 1, 127, 0, NULL},
+    {offsetof(S, transaction_result), KAFKA_KIND_BOOL, 0, 1, 1, 127, 0, NULL},
+    {offsetof(S, topics), KAFKA_KIND_STRUCT, 1, 1, 1, 127, 0, &kafka_write_txn_markers_request_writable_marker_topic_type},
+    {offsetof(S, coordinator_epoch), KAFKA_KIND_INT32, 0, 1, 1, 127, 0, NULL})
+#undef S
+#define S struct kafka_write_txn_markers_request
+KAFKA_DEFINE(kafka_write_txn_markers_request, 1,
+    {offsetof(S, markers), KAFKA_KIND_STRUCT, 1, 1, 1, 127, 0, &kafka_write_txn_markers_request_writable_marker_type})
+#undef S
+#define S struct kafka_write_txn_markers_response_writable_marker_partition_result
+KAFKA_DEFINE(kafka_write_txn_markers_response_writable_marker_partition_result, 1,
+    {offsetof(S, partition_index), KAFKA_KIND_INT32, 0, 1, 1, 127, 0, NULL},
+    {offsetof(S, error_code), KAFKA_KIND_INT16, 0, 1, 1, 127, 0, NULL})
+#undef S
+#define S struct kafka_write_txn_markers_response_writable_marker_topic_result
+KAFKA_DEFINE(kafka_write_txn_markers_response_writable_marker_topic_result, 1,
+    {offsetof(S, name), KAFKA_KIND_STRING, 0, 1, 1, 127, 0, NULL},
+    {offsetof(S, partitions), KAFKA_KIND_STRUCT, 1, 1, 1, 127, 0, &kafka_write_txn_markers_response_writable_marker_partition_result_type})
+#undef S
+#define S struct kafka_write_txn_markers_response_writable_marker_result
+KAFKA_DEFINE(kafka_write_txn_markers_response_writable_marker_result, 1,
+    {offsetof(S, producer_id), KAFKA_KIND_INT64, 0, 1, 1, 127, 0, NULL},
+    {offsetof(S, topics), KAFKA_KIND_STRUCT, 1, 1, 1, 127, 0, &kafka_write_txn_markers_response_writable_marker_topic_result_type})
+#undef S
+#define S struct kafka_write_txn_markers_response
+KAFKA_DEFINE(kafka_write_txn_markers_response, 1,
+    {offsetof(S, markers), KAFKA_KIND_STRUCT, 1, 1, 1, 127, 0, &kafka_write_txn_markers_response_writable_marker_result_type})
+#undef S
+#define S struct kafka_txn_offset_commit_request_partition
+KAFKA_DEFINE(kafka_txn_offset_commit_request_partition, 3,
+    {offsetof(S, partition_index), KAFKA_KIND_INT32, 0, 0, 5, 127, 0, NULL},
+    {offsetof(S, committed_offset), KAFKA_KIND_INT64, 0, 0, 5, 127, 0, NULL},
+    {offsetof(S, committed_leader_epoch), KAFKA_KIND_INT32, 0, 2, 5, 127, -1, NULL},
+    {offsetof(S, committed_metadata), KAFKA_KIND_RAW_STRING, 0, 0, 5, 0, 0, NULL})
+#undef S
+#define S struct kafka_txn_offset_commit_request_topic
+KAFKA_DEFINE(kafka_txn_offset_commit_request_topic, 3,
+    {offsetof(S, name), KAFKA_KIND_STRING, 0, 0, 5, 127, 0, NULL},
+    {offsetof(S, partitions), KAFKA_KIND_STRUCT, 1, 0, 5, 127, 0, &kafka_txn_offset_commit_request_partition_type})
+#undef S
+#define S struct kafka_txn_offset_commit_request
+KAFKA_DEFINE(kafka_txn_offset_commit_request, 3,
+    {offsetof(S, transactional_id), KAFKA_KIND_STRING, 0, 0, 5, 127, 0, NULL},
+    {offsetof(S, group_id), KAFKA_KIND_STRING, 0, 0, 5, 127, 0, NULL},
+    {offsetof(S, producer_id), KAFKA_KIND_INT64, 0, 0, 5, 127, 0, NULL},
+    {offsetof(S, producer_epoch), KAFKA_KIND_INT16, 0, 0, 5, 127, 0, NULL},
+    {offsetof(S, generation_id_or_member_epoch), KAFKA_KIND_INT32, 0, 3, 5, 127, -1, NULL},
+    {offsetof(S, member_id), KAFKA_KIND_STRING, 0, 3, 5, 127, 0, NULL},
+    {offsetof(S, group_instance_id), KAFKA_KIND_STRING, 0, 3, 5, 3, -1, NULL},
+    {offsetof(S, topics), KAFKA_KIND_STRUCT, 1, 0, 5, 127, 0, &kafka_txn_offset_commit_request_topic_type})
+#undef S
+#define S struct kafka_txn_offset_commit_response_partition
+KAFKA_DEFINE(kafka_txn_offset_commit_response_partition, 3,
+    {offsetof(S, partition_index), KAFKA_KIND_INT32, 0, 0, 5, 127, 0, NULL},
+    {offsetof(S, error_code), KAFKA_KIND_INT16, 0, 0, 5, 127, 0, NULL})
+#undef S
+#define S struct kafka_txn_offset_commit_response_topic
+KAFKA_DEFINE(kafka_txn_offset_commit_response_topic, 3,
+    {offsetof(S, name), KAFKA_KIND_STRING, 0, 0, 5, 127, 0, NULL},
+    {offsetof(S, partitions), KAFKA_KIND_STRUCT, 1, 0, 5, 127, 0, &kafka_txn_offset_commit_response_partition_type})
+#undef S
+#define S struct kafka_txn_offset_commit_response
+KAFKA_DEFINE(kafka_txn_offset_commit_response, 3,
+    {offsetof(S, throttle_time_ms), KAFKA_KIND_INT32, 0, 0, 5, 127, 0, NULL},
+    {offsetof(S, topics), KAFKA_KIND_STRUCT, 1, 0, 5, 127, 0, &kafka_txn_offset_commit_response_topic_type})
 #undef S
 #define S struct kafka_describe_acls_request
 KAFKA_DEFINE(kafka_describe_acls_request, 2,
@@ -1214,6 +1341,41 @@ KAFKA_DEFINE(kafka_describe_cluster_response, 0,
     {offsetof(S, controller_id), KAFKA_KIND_INT32, 0, 0, 1, 127, -1, NULL},
     {offsetof(S, brokers), KAFKA_KIND_STRUCT, 1, 0, 1, 127, 0, &kafka_describe_cluster_response_broker_type},
     {offsetof(S, cluster_authorized_operations), KAFKA_KIND_INT32, 0, 0, 1, 127, -2147483648, NULL})
+#undef S
+#define S struct kafka_describe_producers_request_topic
+KAFKA_DEFINE(kafka_describe_producers_request_topic, 0,
+    {offsetof(S, name), KAFKA_KIND_STRING, 0, 0, 0, 127, 0, NULL},
+    {offsetof(S, partition_indexes), KAFKA_KIND_INT32, 1, 0, 0, 127, 0, NULL})
+#undef S
+#define S struct kafka_describe_producers_request
+KAFKA_DEFINE(kafka_describe_producers_request, 0,
+    {offsetof(S, topics), KAFKA_KIND_STRUCT, 1, 0, 0, 127, 0, &kafka_describe_producers_request_topic_type})
+#undef S
+#define S struct kafka_describe_producers_response_producer_state
+KAFKA_DEFINE(kafka_describe_producers_response_producer_state, 0,
+    {offsetof(S, producer_id), KAFKA_KIND_INT64, 0, 0, 0, 127, 0, NULL},
+    {offsetof(S, producer_epoch), KAFKA_KIND_INT32, 0, 0, 0, 127, 0, NULL},
+    {offsetof(S, last_sequence), KAFKA_KIND_INT32, 0, 0, 0, 127, -1, NULL},
+    {offsetof(S, last_timestamp), KAFKA_KIND_INT64, 0, 0, 0, 127, -1, NULL},
+    {offsetof(S, coordinator_epoch), KAFKA_KIND_INT32, 0, 0, 0, 127, 0, NULL},
+    {offsetof(S, current_txn_start_offset), KAFKA_KIND_INT64, 0, 0, 0, 127, -1, NULL})
+#undef S
+#define S struct kafka_describe_producers_response_partition
+KAFKA_DEFINE(kafka_describe_producers_response_partition, 0,
+    {offsetof(S, partition_index), KAFKA_KIND_INT32, 0, 0, 0, 127, 0, NULL},
+    {offsetof(S, error_code), KAFKA_KIND_INT16, 0, 0, 0, 127, 0, NULL},
+    {offsetof(S, error_message), KAFKA_KIND_STRING, 0, 0, 0, 0, -1, NULL},
+    {offsetof(S, active_producers), KAFKA_KIND_STRUCT, 1, 0, 0, 127, 0, &kafka_describe_producers_response_producer_state_type})
+#undef S
+#define S struct kafka_describe_producers_response_topic
+KAFKA_DEFINE(kafka_describe_producers_response_topic, 0,
+    {offsetof(S, name), KAFKA_KIND_STRING, 0, 0, 0, 127, 0, NULL},
+    {offsetof(S, partitions), KAFKA_KIND_STRUCT, 1, 0, 0, 127, 0, &kafka_describe_producers_response_partition_type})
+#undef S
+#define S struct kafka_describe_producers_response
+KAFKA_DEFINE(kafka_describe_producers_response, 0,
+    {offsetof(S, throttle_time_ms), KAFKA_KIND_INT32, 0, 0, 0, 127, 0, NULL},
+    {offsetof(S, topics), KAFKA_KIND_STRUCT, 1, 0, 0, 127, 0, &kafka_describe_producers_response_topic_type})
 #undef S
 #define S struct kafka_describe_transactions_request
 KAFKA_DEFINE(kafka_describe_transactions_request, 0,

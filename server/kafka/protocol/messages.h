@@ -29,9 +29,9 @@ struct kafka_produce_response_partition {
     int16_t error_code;
     int64_t base_offset;
     int64_t log_append_time_ms; /* default -1 */
-    int64_t log_start_offset; /* v5-9, default -1 */
-    struct kafka_produce_response_batch_index_and_error_message *record_errors; int32_t n_record_errors; /* v8-9 */
-    const char *error_message; /* v8-9, null by default */
+    int64_t log_start_offset; /* v5-12, default -1 */
+    struct kafka_produce_response_batch_index_and_error_message *record_errors; int32_t n_record_errors; /* v8-12 */
+    const char *error_message; /* v8-12, null by default */
 };
 struct kafka_produce_response_topic {
     const char *name;
@@ -497,14 +497,119 @@ struct kafka_delete_records_response {
 struct kafka_init_producer_id_request {
     const char *transactional_id; /* nullable */
     int32_t transaction_timeout_ms;
-    int64_t producer_id; /* v3-4, default -1 */
-    int16_t producer_epoch; /* v3-4, default -1 */
+    int64_t producer_id; /* v3-5, default -1 */
+    int16_t producer_epoch; /* v3-5, default -1 */
 };
 struct kafka_init_producer_id_response {
     int32_t throttle_time_ms;
     int16_t error_code;
     int64_t producer_id; /* default -1 */
     int16_t producer_epoch;
+};
+struct kafka_add_partitions_to_txn_request_topic {
+    const char *name;
+    int32_t *partitions; int32_t n_partitions;
+};
+struct kafka_add_partitions_to_txn_request {
+    const char *v3_and_below_transactional_id;
+    int64_t v3_and_below_producer_id;
+    int16_t v3_and_below_producer_epoch;
+    struct kafka_add_partitions_to_txn_request_topic *v3_and_below_topics; int32_t n_v3_and_below_topics;
+};
+struct kafka_add_partitions_to_txn_response_partition_result {
+    int32_t partition_index;
+    int16_t partition_error_code;
+};
+struct kafka_add_partitions_to_txn_response_topic_result {
+    const char *name;
+    struct kafka_add_partitions_to_txn_response_partition_result *results_by_partition; int32_t n_results_by_partition;
+};
+struct kafka_add_partitions_to_txn_response {
+    int32_t throttle_time_ms;
+    struct kafka_add_partitions_to_txn_response_topic_result *results_by_topic_v3_and_below; int32_t n_results_by_topic_v3_and_below;
+};
+struct kafka_add_offsets_to_txn_request {
+    const char *transactional_id;
+    int64_t producer_id;
+    int16_t producer_epoch;
+    const char *group_id;
+};
+struct kafka_add_offsets_to_txn_response {
+    int32_t throttle_time_ms;
+    int16_t error_code;
+};
+struct kafka_end_txn_request {
+    const char *transactional_id;
+    int64_t producer_id;
+    int16_t producer_epoch;
+    bool committed;
+};
+struct kafka_end_txn_response {
+    int32_t throttle_time_ms;
+    int16_t error_code;
+    int64_t producer_id; /* v5-5, default -1 */
+    int16_t producer_epoch; /* v5-5, default -1 */
+};
+struct kafka_write_txn_markers_request_writable_marker_topic {
+    const char *name;
+    int32_t *partition_indexes; int32_t n_partition_indexes;
+};
+struct kafka_write_txn_markers_request_writable_marker {
+    int64_t producer_id;
+    int16_t producer_epoch;
+    bool transaction_result;
+    struct kafka_write_txn_markers_request_writable_marker_topic *topics; int32_t n_topics;
+    int32_t coordinator_epoch;
+};
+struct kafka_write_txn_markers_request {
+    struct kafka_write_txn_markers_request_writable_marker *markers; int32_t n_markers;
+};
+struct kafka_write_txn_markers_response_writable_marker_partition_result {
+    int32_t partition_index;
+    int16_t error_code;
+};
+struct kafka_write_txn_markers_response_writable_marker_topic_result {
+    const char *name;
+    struct kafka_write_txn_markers_response_writable_marker_partition_result *partitions; int32_t n_partitions;
+};
+struct kafka_write_txn_markers_response_writable_marker_result {
+    int64_t producer_id;
+    struct kafka_write_txn_markers_response_writable_marker_topic_result *topics; int32_t n_topics;
+};
+struct kafka_write_txn_markers_response {
+    struct kafka_write_txn_markers_response_writable_marker_result *markers; int32_t n_markers;
+};
+struct kafka_txn_offset_commit_request_partition {
+    int32_t partition_index;
+    int64_t committed_offset;
+    int32_t committed_leader_epoch; /* v2-5, default -1 */
+    struct kafka_bytes committed_metadata; /* nullable */
+};
+struct kafka_txn_offset_commit_request_topic {
+    const char *name;
+    struct kafka_txn_offset_commit_request_partition *partitions; int32_t n_partitions;
+};
+struct kafka_txn_offset_commit_request {
+    const char *transactional_id;
+    const char *group_id;
+    int64_t producer_id;
+    int16_t producer_epoch;
+    int32_t generation_id_or_member_epoch; /* v3-5, default -1 */
+    const char *member_id; /* v3-5 */
+    const char *group_instance_id; /* v3-5, null by default */
+    struct kafka_txn_offset_commit_request_topic *topics; int32_t n_topics;
+};
+struct kafka_txn_offset_commit_response_partition {
+    int32_t partition_index;
+    int16_t error_code;
+};
+struct kafka_txn_offset_commit_response_topic {
+    const char *name;
+    struct kafka_txn_offset_commit_response_partition *partitions; int32_t n_partitions;
+};
+struct kafka_txn_offset_commit_response {
+    int32_t throttle_time_ms;
+    struct kafka_txn_offset_commit_response_topic *topics; int32_t n_topics;
 };
 struct kafka_describe_acls_request {
     int8_t resource_type_filter;
@@ -1023,6 +1128,35 @@ struct kafka_describe_cluster_response {
     struct kafka_describe_cluster_response_broker *brokers; int32_t n_brokers;
     int32_t cluster_authorized_operations; /* default -2147483648 */
 };
+struct kafka_describe_producers_request_topic {
+    const char *name;
+    int32_t *partition_indexes; int32_t n_partition_indexes;
+};
+struct kafka_describe_producers_request {
+    struct kafka_describe_producers_request_topic *topics; int32_t n_topics;
+};
+struct kafka_describe_producers_response_producer_state {
+    int64_t producer_id;
+    int32_t producer_epoch;
+    int32_t last_sequence; /* default -1 */
+    int64_t last_timestamp; /* default -1 */
+    int32_t coordinator_epoch;
+    int64_t current_txn_start_offset; /* default -1 */
+};
+struct kafka_describe_producers_response_partition {
+    int32_t partition_index;
+    int16_t error_code;
+    const char *error_message; /* null by default */
+    struct kafka_describe_producers_response_producer_state *active_producers; int32_t n_active_producers;
+};
+struct kafka_describe_producers_response_topic {
+    const char *name;
+    struct kafka_describe_producers_response_partition *partitions; int32_t n_partitions;
+};
+struct kafka_describe_producers_response {
+    int32_t throttle_time_ms;
+    struct kafka_describe_producers_response_topic *topics; int32_t n_topics;
+};
 struct kafka_describe_transactions_request {
     const char **transactional_ids; int32_t n_transactional_ids;
 };
@@ -1167,7 +1301,7 @@ struct kafka_consumer_protocol_assignment {
 
 /* NAME, name, Kafka's name, API key, lowest and highest version */
 #define KAFKA_APIS(X) \
-    X(PRODUCE, produce, "Produce", 0, 3, 9) \
+    X(PRODUCE, produce, "Produce", 0, 3, 12) \
     X(FETCH, fetch, "Fetch", 1, 4, 12) \
     X(LIST_OFFSETS, list_offsets, "ListOffsets", 2, 1, 7) \
     X(METADATA, metadata, "Metadata", 3, 0, 12) \
@@ -1185,7 +1319,12 @@ struct kafka_consumer_protocol_assignment {
     X(CREATE_TOPICS, create_topics, "CreateTopics", 19, 2, 7) \
     X(DELETE_TOPICS, delete_topics, "DeleteTopics", 20, 1, 6) \
     X(DELETE_RECORDS, delete_records, "DeleteRecords", 21, 0, 2) \
-    X(INIT_PRODUCER_ID, init_producer_id, "InitProducerId", 22, 0, 4) \
+    X(INIT_PRODUCER_ID, init_producer_id, "InitProducerId", 22, 0, 5) \
+    X(ADD_PARTITIONS_TO_TXN, add_partitions_to_txn, "AddPartitionsToTxn", 24, 0, 3) \
+    X(ADD_OFFSETS_TO_TXN, add_offsets_to_txn, "AddOffsetsToTxn", 25, 0, 3) \
+    X(END_TXN, end_txn, "EndTxn", 26, 0, 5) \
+    X(WRITE_TXN_MARKERS, write_txn_markers, "WriteTxnMarkers", 27, 1, 1) \
+    X(TXN_OFFSET_COMMIT, txn_offset_commit, "TxnOffsetCommit", 28, 0, 5) \
     X(DESCRIBE_ACLS, describe_acls, "DescribeAcls", 29, 1, 3) \
     X(CREATE_ACLS, create_acls, "CreateAcls", 30, 1, 3) \
     X(DELETE_ACLS, delete_acls, "DeleteAcls", 31, 1, 3) \
@@ -1207,6 +1346,7 @@ struct kafka_consumer_protocol_assignment {
     X(ALTER_USER_SCRAM_CREDENTIALS, alter_user_scram_credentials, "AlterUserScramCredentials", 51, 0, 0) \
     X(DESCRIBE_QUORUM, describe_quorum, "DescribeQuorum", 55, 0, 1) \
     X(DESCRIBE_CLUSTER, describe_cluster, "DescribeCluster", 60, 0, 1) \
+    X(DESCRIBE_PRODUCERS, describe_producers, "DescribeProducers", 61, 0, 0) \
     X(DESCRIBE_TRANSACTIONS, describe_transactions, "DescribeTransactions", 65, 0, 0) \
     X(LIST_TRANSACTIONS, list_transactions, "ListTransactions", 66, 0, 2) \
     X(CONSUMER_GROUP_HEARTBEAT, consumer_group_heartbeat, "ConsumerGroupHeartbeat", 68, 0, 1) \
@@ -1304,6 +1444,28 @@ struct kafka_consumer_protocol_assignment {
     X(kafka_delete_records_response) \
     X(kafka_init_producer_id_request) \
     X(kafka_init_producer_id_response) \
+    X(kafka_add_partitions_to_txn_request_topic) \
+    X(kafka_add_partitions_to_txn_request) \
+    X(kafka_add_partitions_to_txn_response_partition_result) \
+    X(kafka_add_partitions_to_txn_response_topic_result) \
+    X(kafka_add_partitions_to_txn_response) \
+    X(kafka_add_offsets_to_txn_request) \
+    X(kafka_add_offsets_to_txn_response) \
+    X(kafka_end_txn_request) \
+    X(kafka_end_txn_response) \
+    X(kafka_write_txn_markers_request_writable_marker_topic) \
+    X(kafka_write_txn_markers_request_writable_marker) \
+    X(kafka_write_txn_markers_request) \
+    X(kafka_write_txn_markers_response_writable_marker_partition_result) \
+    X(kafka_write_txn_markers_response_writable_marker_topic_result) \
+    X(kafka_write_txn_markers_response_writable_marker_result) \
+    X(kafka_write_txn_markers_response) \
+    X(kafka_txn_offset_commit_request_partition) \
+    X(kafka_txn_offset_commit_request_topic) \
+    X(kafka_txn_offset_commit_request) \
+    X(kafka_txn_offset_commit_response_partition) \
+    X(kafka_txn_offset_commit_response_topic) \
+    X(kafka_txn_offset_commit_response) \
     X(kafka_describe_acls_request) \
     X(kafka_describe_acls_response_acl_description) \
     X(kafka_describe_acls_response_resource) \
@@ -1409,6 +1571,12 @@ struct kafka_consumer_protocol_assignment {
     X(kafka_describe_cluster_request) \
     X(kafka_describe_cluster_response_broker) \
     X(kafka_describe_cluster_response) \
+    X(kafka_describe_producers_request_topic) \
+    X(kafka_describe_producers_request) \
+    X(kafka_describe_producers_response_producer_state) \
+    X(kafka_describe_producers_response_partition) \
+    X(kafka_describe_producers_response_topic) \
+    X(kafka_describe_producers_response) \
     X(kafka_describe_transactions_request) \
     X(kafka_describe_transactions_response_topic_data) \
     X(kafka_describe_transactions_response_transaction_state) \

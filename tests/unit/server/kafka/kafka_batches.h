@@ -18,6 +18,7 @@ struct test_batch {
     uint16_t epoch;
     int32_t partition, timeout_ms; /* 0: 30 s */
     bool no_acks, zstd, corrupt;
+    const char *transactional_id; /* NULL: not in a transaction */
 };
 
 /* Appends a key, a value or a part of a header. NULL is null. */
@@ -58,7 +59,7 @@ static inline struct kafka_bytes encode_batch(struct test_batch b)
     len += BATCH_HEADER;
     put_u32(p + 8, htobe32((uint32_t)len - 12));
     p[16] = 2;
-    p[22] = b.zstd ? ZSTD_ATTRIBUTE : 0;
+    p[22] = (b.zstd ? ZSTD_ATTRIBUTE : 0) | (b.transactional_id != NULL ? 0x10 : 0);
     put_u32(p + 23, htobe32(b.count - 1));
     put_u64(p + 43, htobe64((uint64_t)(b.producer != 0 ? b.producer : -1)));
     put_u16(p + 51, htobe16(b.epoch));

@@ -34,6 +34,7 @@ static inline struct kafka_produce_request *request_for(struct kafka_client *c, 
                                                         int copies)
 {
     struct kafka_produce_request *q = KAFKA_NEW(c, produce_request);
+    q->transactional_id = b.transactional_id;
     q->acks = b.no_acks ? 0 : -1;
     q->timeout_ms = b.timeout_ms != 0 ? b.timeout_ms : 30000;
     KAFKA_ARRAY(c, q, topic_data, 1)->name = "s";
