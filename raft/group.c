@@ -259,7 +259,7 @@ bool group_has_room(const struct group *g)
     return 2 * full < voters && journal_space(g->gs->o.journal);
 }
 
-static int may_propose(struct group *g, uint32_t len, bool records)
+static int may_propose(struct group *g, uint32_t len, bool records, bool urgent)
 {
     if (g->state != GROUP_RUNNING || !group_leads(g)) {
         return SLUICE_E_NOT_LEADER;
@@ -271,7 +271,7 @@ static int may_propose(struct group *g, uint32_t len, bool records)
     if ((records ? !group_has_room(g) : journal_spent(g->gs->o.journal)) && group_rule_on(g, GROUP_RULE_R4)) {
         return SLUICE_E_NO_SPACE;
     }
-    if (g->in_flight > 0 && g->in_flight + len > g->gs->o.in_flight_bytes) {
+    if (g->in_flight > 0 && g->in_flight + len > g->gs->o.in_flight_bytes && !urgent) {
         return SLUICE_E_BUSY;
     }
     /* What is small goes through: it may be what lets a snapshot be taken. */
@@ -286,12 +286,12 @@ static int may_propose(struct group *g, uint32_t len, bool records)
     return 0;
 }
 
-int group_may_propose(struct group *g, uint32_t len) { return may_propose(g, len, true); }
+int group_may_propose(struct group *g, uint32_t len) { return may_propose(g, len, true, false); }
 
 int group_propose(struct group *g, struct group_propose *p, void *data, uint32_t len, uint64_t a, uint64_t b, uint64_t c, group_propose_done done)
 {
     sluice_assert(len > 0 && done != NULL);
-    int rv = may_propose(g, len, b > 0);
+    int rv = may_propose(g, len, b > 0, p->urgent);
     if (rv != 0) {
         return rv;
     }

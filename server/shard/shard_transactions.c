@@ -105,6 +105,7 @@ static int propose_marker(struct shard *s, struct shard_entry e, struct request 
     struct marker_proposal *m = xmalloc(sizeof *m);
     *m = (struct marker_proposal){
         .shard = s, .key = e.transaction, .begins = e.kind == SHARD_ENTRY_BEGIN, .request = r};
+    m->propose.urgent = true; /* large batches must not starve it (X3) */
     int code = group_propose(s->group, &m->propose, data, (uint32_t)(len + e.page_len), 0, 0, 0,
                              on_marker_committed);
     if (code != 0) {
