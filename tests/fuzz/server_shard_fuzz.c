@@ -47,8 +47,12 @@ static void entry(const uint8_t *p, size_t n)
         shard_state_deinit(&s);
         return;
     }
-    uint8_t again[SHARD_ENTRY_MAX];
+    uint8_t again[SHARD_ENTRY_MAX + TRANSACTIONAL_ID_MAX];
     size_t len = shard_entry_encode(&e, again);
+    if (e.kind == SHARD_ENTRY_BEGIN) {
+        memcpy(again + len, e.page, e.page_len);
+        len += e.page_len;
+    }
     struct shard_entry e2;
     memset(&e2, 0, sizeof(e2));
     sluice_assert(len == n);
