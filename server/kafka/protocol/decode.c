@@ -48,14 +48,6 @@ static struct kafka_bytes read_bytes(struct kafka_decoder *d, size_t length_size
     return (struct kafka_bytes){cursor_take(&d->in, (size_t)n), (size_t)n};
 }
 
-static void skip_tagged_fields(struct cursor *in)
-{
-    for (uint64_t n = cursor_varint(in); n > 0 && !in->bad; n--) {
-        cursor_varint(in);
-        cursor_take(in, cursor_varint(in));
-    }
-}
-
 static void *allocate(struct kafka_decoder *d, size_t bytes, size_t elements)
 {
     bytes = ALIGN_UP(bytes, sizeof(void *));
@@ -139,17 +131,35 @@ static void decode_field(struct kafka_decoder *d, const struct kafka_field *f, u
     }
 }
 
+/* Decodes the tagged fields that the type has, and skips the others. */
+static void decode_tagged_fields(struct kafka_decoder *d, const struct kafka_type *type,
+                                 uint8_t *message)
+{
+    for (uint64_t n = cursor_varint(&d->in); n > 0 && !d->in.bad; n--) {
+        uint64_t tag = cursor_varint(&d->in);
+        uint64_t len = cursor_varint(&d->in);
+        const struct kafka_field *f = tag < type->n_tagged ? kafka_tagged_fields(type) + tag : NULL;
+        size_t left = d->in.left;
+        if (f != NULL && kafka_field_in_version(f, d->version)) {
+            decode_field(d, f, message + f->offset);
+            d->in.bad |= left - d->in.left != len;
+        } else {
+            cursor_take(&d->in, len);
+        }
+    }
+}
+
 static void decode_struct(struct kafka_decoder *d, const struct kafka_type *type, uint8_t *message)
 {
     kafka_init(type, message);
-    for (size_t i = 0; i < type->n_fields && !d->in.bad; i++) {
-        const struct kafka_field *f = &type->fields[i];
+    const struct kafka_field *end = kafka_tagged_fields(type);
+    for (const struct kafka_field *f = type->fields; f < end && !d->in.bad; f++) {
         if (kafka_field_in_version(f, d->version)) {
             decode_field(d, f, message + f->offset);
         }
     }
     if (d->flexible) {
-        skip_tagged_fields(&d->in);
+        decode_tagged_fields(d, type, message);
     }
 }
 
@@ -201,7 +211,8 @@ int kafka_decode_header(const void *data, size_t len, struct kafka_request_heade
     }
     header->client_id = read_bytes(&d, sizeof(int16_t), true); /* never compact */
     if (header->version >= api->request->flexible_from) {
-        skip_tagged_fields(&d.in);
+        static const struct kafka_type no_fields;
+        decode_tagged_fields(&d, &no_fields, NULL);
     }
     header->body = (struct kafka_bytes){d.in.p, d.in.left};
     return d.in.bad ? SLUICE_E_PROTOCOL : 0;

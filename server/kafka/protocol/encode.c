@@ -94,17 +94,46 @@ static void encode_field(struct kafka_encoder *e, const struct kafka_field *f, c
     }
 }
 
+static bool has_default(const struct kafka_field *f, const uint8_t *value)
+{
+    return f->is_array ? (int32_t)get_u32(value + sizeof(void *)) <= 0
+                       : memcmp(value, &f->initial, kafka_field_size(f)) == 0;
+}
+
+/* Appends the tagged fields that differ from their defaults, and counts them in the last byte. */
+static void encode_tagged_fields(struct kafka_encoder *e, const struct kafka_type *type,
+                                 const uint8_t *message)
+{
+    size_t count_pos = e->out->len - 1;
+    for (unsigned tag = 0; tag < type->n_tagged; tag++) {
+        const struct kafka_field *f = kafka_tagged_fields(type) + tag;
+        if (!kafka_field_in_version(f, e->version) || has_default(f, message + f->offset)) {
+            continue;
+        }
+        const struct kafka_type alone = {.fields = f, .n_fields = 1};
+        struct out_buffer value = {0};
+        e->too_long |= !kafka_encode(&alone, e->version, message, &value);
+        size_t len = value.len - 1; /* without that struct's own count of tagged fields */
+        out_varint(e->out, tag);
+        out_varint(e->out, len);
+        out_bytes(e->out, value.data, len);
+        out_free(&value);
+        e->out->data[count_pos]++;
+    }
+}
+
 static void encode_struct(struct kafka_encoder *e, const struct kafka_type *type,
                           const uint8_t *message)
 {
-    for (size_t i = 0; i < type->n_fields; i++) {
-        const struct kafka_field *f = &type->fields[i];
+    const struct kafka_field *end = kafka_tagged_fields(type);
+    for (const struct kafka_field *f = type->fields; f < end; f++) {
         if (kafka_field_in_version(f, e->version)) {
             encode_field(e, f, message + f->offset);
         }
     }
     if (e->flexible) {
-        out_u8(e->out, 0); /* no tagged fields */
+        out_u8(e->out, 0);
+        encode_tagged_fields(e, type, message);
     }
     e->too_long |= e->out->len > KAFKA_ENCODED_MAX;
 }

@@ -9,6 +9,12 @@ enum { KAFKA_UUID_SIZE = 16 };
 /* Returns the size in memory of the field, or of one element if it is an array. */
 size_t kafka_field_size(const struct kafka_field *f);
 
+/* Returns the first tagged field, which is also the end of the other fields. */
+static inline const struct kafka_field *kafka_tagged_fields(const struct kafka_type *type)
+{
+    return type->fields + (type->n_fields - type->n_tagged);
+}
+
 static inline bool kafka_field_in_version(const struct kafka_field *f, int version)
 {
     return version >= f->min_version && version <= f->max_version;

@@ -472,11 +472,26 @@ KAFKA_DEFINE(kafka_api_versions_response_version, 3,
     {offsetof(S, min_version), KAFKA_KIND_INT16, 0, 0, 3, 127, 0, NULL},
     {offsetof(S, max_version), KAFKA_KIND_INT16, 0, 0, 3, 127, 0, NULL})
 #undef S
+#define S struct kafka_api_versions_response_supported_feature_key
+KAFKA_DEFINE(kafka_api_versions_response_supported_feature_key, 3,
+    {offsetof(S, name), KAFKA_KIND_STRING, 0, 3, 3, 127, 0, NULL},
+    {offsetof(S, min_version), KAFKA_KIND_INT16, 0, 3, 3, 127, 0, NULL},
+    {offsetof(S, max_version), KAFKA_KIND_INT16, 0, 3, 3, 127, 0, NULL})
+#undef S
+#define S struct kafka_api_versions_response_finalized_feature_key
+KAFKA_DEFINE(kafka_api_versions_response_finalized_feature_key, 3,
+    {offsetof(S, name), KAFKA_KIND_STRING, 0, 3, 3, 127, 0, NULL},
+    {offsetof(S, max_version_level), KAFKA_KIND_INT16, 0, 3, 3, 127, 0, NULL},
+    {offsetof(S, min_version_level), KAFKA_KIND_INT16, 0, 3, 3, 127, 0, NULL})
+#undef S
 #define S struct kafka_api_versions_response
-KAFKA_DEFINE(kafka_api_versions_response, 3,
+KAFKA_DEFINE_TAGGED(kafka_api_versions_response, 3, 3,
     {offsetof(S, error_code), KAFKA_KIND_INT16, 0, 0, 3, 127, 0, NULL},
     {offsetof(S, api_keys), KAFKA_KIND_STRUCT, 1, 0, 3, 127, 0, &kafka_api_versions_response_version_type},
-    {offsetof(S, throttle_time_ms), KAFKA_KIND_INT32, 0, 1, 3, 127, 0, NULL})
+    {offsetof(S, throttle_time_ms), KAFKA_KIND_INT32, 0, 1, 3, 127, 0, NULL},
+    {offsetof(S, supported_features), KAFKA_KIND_STRUCT, 1, 3, 3, 127, 0, &kafka_api_versions_response_supported_feature_key_type},
+    {offsetof(S, finalized_features_epoch), KAFKA_KIND_INT64, 0, 3, 3, 127, -1, NULL},
+    {offsetof(S, finalized_features), KAFKA_KIND_STRUCT, 1, 3, 3, 127, 0, &kafka_api_versions_response_finalized_feature_key_type})
 #undef S
 #define S struct kafka_create_topics_request_creatable_replica_assignment
 KAFKA_DEFINE(kafka_create_topics_request_creatable_replica_assignment, 5,

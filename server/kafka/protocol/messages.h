@@ -405,10 +405,23 @@ struct kafka_api_versions_response_version {
     int16_t min_version;
     int16_t max_version;
 };
+struct kafka_api_versions_response_supported_feature_key {
+    const char *name;
+    int16_t min_version;
+    int16_t max_version;
+};
+struct kafka_api_versions_response_finalized_feature_key {
+    const char *name;
+    int16_t max_version_level;
+    int16_t min_version_level;
+};
 struct kafka_api_versions_response {
     int16_t error_code;
     struct kafka_api_versions_response_version *api_keys; int32_t n_api_keys;
     int32_t throttle_time_ms; /* v1-3 */
+    struct kafka_api_versions_response_supported_feature_key *supported_features; int32_t n_supported_features; /* v3-3 */
+    int64_t finalized_features_epoch; /* v3-3, default -1 */
+    struct kafka_api_versions_response_finalized_feature_key *finalized_features; int32_t n_finalized_features; /* v3-3 */
 };
 struct kafka_create_topics_request_creatable_replica_assignment {
     int32_t partition_index;
@@ -1424,6 +1437,8 @@ struct kafka_consumer_protocol_assignment {
     X(kafka_sasl_handshake_response) \
     X(kafka_api_versions_request) \
     X(kafka_api_versions_response_version) \
+    X(kafka_api_versions_response_supported_feature_key) \
+    X(kafka_api_versions_response_finalized_feature_key) \
     X(kafka_api_versions_response) \
     X(kafka_create_topics_request_creatable_replica_assignment) \
     X(kafka_create_topics_request_creatable_topic_config) \

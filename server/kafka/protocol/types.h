@@ -48,12 +48,15 @@ struct kafka_type {
     const struct kafka_field *fields;
     uint16_t n_fields, size;
     uint8_t flexible_from; /* the first version with compact lengths and tagged fields */
+    uint8_t n_tagged;      /* the last fields, with tags from 0; they are arrays or numbers */
 };
 
 #define KAFKA_DEFINE(tag, flexible_from, ...) \
+    KAFKA_DEFINE_TAGGED(tag, flexible_from, 0, __VA_ARGS__)
+#define KAFKA_DEFINE_TAGGED(tag, flexible_from, n_tagged, ...) \
     static const struct kafka_field tag##_fields[] = {__VA_ARGS__}; \
     const struct kafka_type tag##_type = {tag##_fields, \
                                           sizeof tag##_fields / sizeof tag##_fields[0], \
-                                          sizeof(struct tag), flexible_from};
+                                          sizeof(struct tag), flexible_from, n_tagged};
 
 #endif
