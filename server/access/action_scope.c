@@ -16,6 +16,10 @@ static const struct {
     {"sluice:ResetApplication", SCOPE_ACCOUNT},
     {"sluice:DeleteApplication", SCOPE_ACCOUNT},
 
+    {"sluice:UseTransaction", SCOPE_ACCOUNT},
+    {"sluice:DescribeTransaction", SCOPE_ACCOUNT},
+    {"sluice:AbortTransaction", SCOPE_ACCOUNT},
+
     {"sluice:UseConnection", SCOPE_ACCOUNT},
     {"sluice:DescribeConnection", SCOPE_ACCOUNT},
     {"sluice:ListConnections", SCOPE_ACCOUNT},

@@ -23,6 +23,7 @@
 #define POLICY(name) {"iam:" name, ACTION_ON_POLICY}
 #define APPLICATION(name) {"sluice:" name, ACTION_ON_APPLICATION}
 #define KAFKA_GROUP(verb) {"sluice:" verb "Application", ACTION_ON_KAFKA_GROUP}
+#define TRANSACTION(verb) {"sluice:" verb "Transaction", ACTION_ON_KAFKA_TRANSACTION}
 #define ALL(name) {name, ACTION_ON_ALL}
 #define CLUSTER(name) {name, ACTION_ON_CLUSTER}
 
@@ -513,7 +514,11 @@ const struct action_choice *actions_of_kafka_group(enum kafka_group_action actio
         [KAFKA_GROUP_DESCRIBE] = {{KAFKA_GROUP("Describe"), KAFKA_GROUP("Use")}},
         [KAFKA_GROUP_SET_OFFSETS] = {{KAFKA_GROUP("Use"), KAFKA_GROUP("Reset")}},
         [KAFKA_GROUP_RESET] = {{KAFKA_GROUP("Reset")}},
-        [KAFKA_GROUP_DELETE] = {{KAFKA_GROUP("Delete")}}};
+        [KAFKA_GROUP_DELETE] = {{KAFKA_GROUP("Delete")}},
+        [KAFKA_TRANSACTION_USE] = {{TRANSACTION("Use")}},
+        [KAFKA_TRANSACTION_DESCRIBE] = {{TRANSACTION("Describe"), TRANSACTION("Use"),
+                                         TRANSACTION("Abort")}},
+        [KAFKA_TRANSACTION_ABORT] = {{TRANSACTION("Abort")}}};
     return &choices[action];
 }
 

@@ -25,7 +25,8 @@ enum action_on {
     ACTION_ON_JOB,         /* a delivery, mapping or query, with the ARN that AWS gives it */
     ACTION_ON_CONNECTION,
     ACTION_ON_LOG_GROUP,
-    ACTION_ON_KAFKA_GROUP
+    ACTION_ON_KAFKA_GROUP,
+    ACTION_ON_KAFKA_TRANSACTION /* action_subject.kafka_group is the transactional id */
 };
 struct action { const char *name; enum action_on on; };
 enum { ACTIONS_ANY_MAX = 9, ACTIONS_ALL_MAX = 14, ACTIONS_DETAIL_MAX = 320 };
@@ -62,7 +63,11 @@ enum kafka_group_action {
     KAFKA_GROUP_DESCRIBE,
     KAFKA_GROUP_SET_OFFSETS, /* a commit from outside the group, which is how a reset ends */
     KAFKA_GROUP_RESET,
-    KAFKA_GROUP_DELETE
+    KAFKA_GROUP_DELETE,
+    /* These apply to a transactional id instead of a group. */
+    KAFKA_TRANSACTION_USE,
+    KAFKA_TRANSACTION_DESCRIBE,
+    KAFKA_TRANSACTION_ABORT
 };
 const struct action_choice *actions_of_kafka_group(enum kafka_group_action action);
 /* Any other request, by its message. False: malformed, or no such request of clients; nothing is to be freed then. */

@@ -164,6 +164,9 @@ static void thing_of(const struct rights *r, const struct action_subject *m, enu
     case ACTION_ON_KAFKA_GROUP:
         arn(r, t, "sluice", m->account, "kafka-group/", m->kafka_group);
         break;
+    case ACTION_ON_KAFKA_TRANSACTION:
+        arn(r, t, "sluice", m->account, "kafka-transaction/", m->kafka_group);
+        break;
     }
 }
 
@@ -456,8 +459,9 @@ int rights_kafka_group(const struct rights *r, const struct caller *caller,
                        struct rights_asked *asked, char reason[ERR_MAX])
 {
     const struct action_choice *c = actions_of_kafka_group(action);
-    struct thing t = {.arn = "*"};
-    arn(r, &t, "sluice", account, "kafka-group/", group);
+    struct action_subject m = {.account = account, .kafka_group = group};
+    struct thing t;
+    thing_of(r, &m, c->any[0].on, &t); /* needs no map while m.stream is NULL */
     name(asked, c->any[0].name, &t);
     reason[0] = '\0';
     if (caller_may_all(caller)) {
@@ -466,7 +470,7 @@ int rights_kafka_group(const struct rights *r, const struct caller *caller,
     if (r->access == NULL || r->map == NULL) {
         return not_ready(reason);
     }
-    const struct action_subject m = {.account = account, .stream = "", .kafka_group = group};
+    m.stream = "";
     return choose(r, caller, c, &m, NULL, asked, reason);
 }
 

@@ -37,7 +37,7 @@ int rights_shard_by_name(const struct rights *r, const struct caller *caller, ui
 int rights_stream_key(const struct rights *r, const struct caller *caller, bool write,
                       const struct map_stream *s, bool *lasting, struct rights_asked *asked,
                       char why[ERR_MAX]);
-/* An action on a Kafka consumer group, which need not exist. *asked is always filled in. */
+/* An action on a Kafka group or transactional id, which need not exist. Always fills in *asked. */
 int rights_kafka_group(const struct rights *r, const struct caller *caller,
                        enum kafka_group_action action, const char *account, const char *group,
                        struct rights_asked *asked, char reason[ERR_MAX]);

@@ -40,8 +40,8 @@ static bool front_may_create(const struct call *call, const struct rights *r)
                                     .use = FRONT_USE_CREATE,
                                     .account = m->account,
                                     .stream = m->name};
-    /* The Kafka front has authorized the group. Its application is empty and reveals nothing. */
-    bool allowed = internal_stream_is(m->name, INTERNAL_KAFKA_GROUPS)
+    /* The Kafka front has authorized the group or id. Its stream is empty and reveals nothing. */
+    bool allowed = internal_stream_is_of(m->name, INTERNAL_OF_KAFKA_GROUPS)
                        ? call->caller.kind == CALLER_USER &&
                              strcmp(call->caller.account, m->account) == 0
                        : front_action_allows(r, &q);

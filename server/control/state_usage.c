@@ -231,8 +231,8 @@ static struct state_demand measure_stream_entry(const struct cluster_map *map,
     bool creates = e->kind == CONTROLLER_STREAM_CREATE || e->kind == CONTROLLER_TOPIC_CREATE ||
                    e->kind == CONTROLLER_STREAM_CREATE_WITH ||
                    e->kind == CONTROLLER_STREAM_CREATE_AUTO;
-    /* An account has only 16 streams of Kafka groups, and all of its users need them. */
-    if (creates && !internal_stream_is(e->name, INTERNAL_KAFKA_GROUPS)) {
+    /* An account has only 32 streams for Kafka's coordinators, and all of its users need them. */
+    if (creates && !internal_stream_is_of(e->name, INTERNAL_OF_KAFKA_GROUPS)) {
         set_holder(&d, e->account, e->creator);
         d.of[STATE_STREAMS] = 1;
         d.of[STATE_SHARDS] = e->shards;

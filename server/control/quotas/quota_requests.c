@@ -23,7 +23,7 @@ bool quotas_admit_entry(struct call *call, struct controller_entry *e)
     const struct caller *who = &call->caller;
     if (controller_entry_creates_stream(e->kind) && call->kind != FRAME_RESTORE &&
         who->kind == CALLER_USER && strcmp(who->account, e->account) == 0 &&
-        !internal_stream_is(e->name, INTERNAL_KAFKA_GROUPS)) {
+        !internal_stream_is_of(e->name, INTERNAL_OF_KAFKA_GROUPS)) {
         quotas_set_creator(call->c, e, who->user);
     }
     if (shard_quota_admits(call->c->machine, e, call->reason)) {

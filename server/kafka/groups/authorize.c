@@ -20,6 +20,15 @@ static void audit_denial(const struct kafka_group_caller *c, int code,
     }
 }
 
+bool kafka_group_may(const struct kafka_group_caller *c, enum kafka_group_action action,
+                     const char *group)
+{
+    const struct rights rights = lane_rights(c->lane);
+    struct rights_asked asked;
+    char reason[ERR_MAX];
+    return rights_kafka_group(&rights, c->caller, action, c->account, group, &asked, reason) == 0;
+}
+
 bool kafka_group_allows(const struct kafka_group_caller *c, enum kafka_group_action action,
                         const char *group)
 {
@@ -70,8 +79,7 @@ bool kafka_group_passes_check(const struct kafka_group_caller *c, enum kafka_gro
         return caller_is_administrator(&rights, c->caller);
     }
     if (check == KAFKA_CHECK_LISTED_GROUP) {
-        return rights_kafka_group(&rights, c->caller, KAFKA_GROUP_DESCRIBE, c->account, name,
-                                  &asked, reason) == 0;
+        return kafka_group_may(c, KAFKA_GROUP_DESCRIBE, name);
     }
     if (internal_stream_find(name, NULL) != NULL) {
         return false;
@@ -93,13 +101,9 @@ int32_t kafka_group_operations(const struct kafka_group_caller *c, const char *g
                       {KAFKA_GROUP_DESCRIBE, KAFKA_MAY_DESCRIBE | KAFKA_MAY_DESCRIBE_CONFIGS},
                       {KAFKA_GROUP_RESET, KAFKA_MAY_ALTER_CONFIGS},
                       {KAFKA_GROUP_DELETE, KAFKA_MAY_DELETE}};
-    const struct rights rights = lane_rights(c->lane);
-    struct rights_asked asked;
-    char reason[ERR_MAX];
     int32_t bits = 0;
     for (size_t i = 0; i < ARRAY_LEN(operations); i++) {
-        if (rights_kafka_group(&rights, c->caller, operations[i].action, c->account, group, &asked,
-                               reason) == 0) {
+        if (kafka_group_may(c, operations[i].action, group)) {
             bits |= operations[i].bits;
         }
     }

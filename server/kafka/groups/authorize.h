@@ -1,4 +1,4 @@
-/* Decides what a caller may do with groups and their topics, by the lane's policies. */
+/* Decides what a caller may do with groups, their topics and transactional ids. */
 #ifndef SLUICE_KAFKA_GROUPS_AUTHORIZE_H
 #define SLUICE_KAFKA_GROUPS_AUTHORIZE_H
 
@@ -11,6 +11,9 @@ struct kafka_group_caller {
     const char *account; /* of the groups and topics */
 };
 
+/* Returns true if the caller has permission, without auditing a denial: for filtering a list. */
+bool kafka_group_may(const struct kafka_group_caller *c, enum kafka_group_action action,
+                     const char *group);
 /* These return true if the caller has permission, and audit a denial. */
 bool kafka_group_allows(const struct kafka_group_caller *c, enum kafka_group_action action,
                         const char *group);
