@@ -40,11 +40,12 @@ static const struct internal_kind kinds[] = {
     {KIND(LOG_INDEX, "@logs:", 14), OF(LOG_GROUP, AS_LOG_GROUP, WITH_OWNER), ITEMS(OF_OWNER)},
     {KIND(LOG_EVENTS, ">logs:", 14), OF(LOG_GROUP, AS_LOG_GROUP, WITH_OWNER),
      RECORDS(DEFAULT, CHOSEN, ANY_ROUND, SAME_SHARDS), .derived = true, .in_backup_file = true},
-    {KIND(KAFKA_GROUPS, "@kafka:", 13), OF(KAFKA_GROUPS, FOR_NODES, NEVER), ITEMS(DEFAULT)},
+    {KIND(KAFKA_GROUPS, "@kafka:", 13), OF(KAFKA_GROUPS, FOR_NODES, NEVER), ITEMS(DEFAULT),
+     .dropped_items = "t/" /* pending offsets */},
     {KIND(COMPACTED_COPY, ">compact:", 13), OF(STREAM, AS_SOURCE, WITH_OWNER),
      RECORDS(OF_OWNER, OF_SOURCE, WITH_OWNER, SAME_SHARDS), .derived = true},
     {KIND(KAFKA_TRANSACTIONS, "@transactions:", 15), OF(KAFKA_GROUPS, FOR_NODES, NEVER),
-     ITEMS(DEFAULT)},
+     ITEMS(DEFAULT), .dropped_items = ""},
 };
 _Static_assert(ARRAY_LEN(kinds) == INTERNAL_TYPE_COUNT, "every kind has a row");
 

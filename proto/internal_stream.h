@@ -94,6 +94,7 @@ struct internal_kind {
     bool in_backup_file; /* with its settings; the other kinds are created again */
     enum internal_restore restore;
     enum internal_deletion deletion;
+    const char *dropped_items; /* a restore drops the items with this prefix; NULL: none */
 };
 
 enum {
