@@ -178,6 +178,9 @@ const char *stream_title(const char *stream, char out[STREAM_TITLE_MAX])
     const char *noun = kind == NULL                     ? "stream"
                        : kind->owner == INTERNAL_OF_JOB ? job_noun(kind->job)
                                                         : nouns[kind->owner];
+    if (kind == &kinds[INTERNAL_KAFKA_TRANSACTIONS]) {
+        noun = "transaction slot";
+    }
     snprintf(out, STREAM_TITLE_MAX, "%s %.40s", noun, key);
     return out;
 }

@@ -96,6 +96,7 @@ static const char *setting_for_kafka_property(const char *name)
         {"advertised-listeners", "kafka-advertised-listeners"},
         {"listener-security-protocol-map", "kafka-listener-security"},
         {"auto-create-topics-enable", "kafka-auto-create"},
+        {"transaction-max-timeout-ms", "kafka-transaction-max-ms"},
         {"num-partitions", "kafka-partitions"},
     };
     char plain[64];

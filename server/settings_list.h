@@ -45,6 +45,8 @@
       "Create a missing topic when a Kafka client requests its metadata and may create it.") \
     X(NUMBER, kafka_partitions, "kafka-partitions", 1, 1, 10000, STREAMS, \
       "Number of partitions of a topic that a Kafka client creates without specifying one.") \
+    X(NUMBER, kafka_transaction_max_ms, "kafka-transaction-max-ms", 900000, 1000, 604800000, \
+      CLUSTER, "Longest transaction timeout that a Kafka producer may request, in milliseconds.") \
     X(TEXT, admin, "admin", "127.0.0.1:4571", 0, 0, NODE, \
       "Listen address of the console, metrics and health checks. An empty value disables them.") \
     X(TEXT, console, "console", "on", 0, 0, NODE, \

@@ -392,7 +392,7 @@ static bool treats_application_as_stream(const struct call *call, ProtobufCMessa
     }
     const struct internal_kind *kind = internal_stream_validate(*stream);
     if (kind != NULL && kind->deletion == INTERNAL_DELETED_NEVER) {
-        *why = "this application holds Kafka consumer groups, and only nodes can use it";
+        *why = "this application belongs to a Kafka coordinator, and only nodes can use it";
         return !is_from_node(call) ||
                (call->kind != FRAME_STREAM_CREATE && call->kind != FRAME_STREAM_DESCRIBE);
     }

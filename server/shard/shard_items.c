@@ -24,7 +24,7 @@ const struct map_stream *shard_kafka_groups_stream(const struct shard *s)
     }
     const struct map_stream *own =
         cluster_map_stream_by_id(s->lane->map, s->state.identity.stream_id);
-    return own != NULL && internal_stream_is(own->name, INTERNAL_KAFKA_GROUPS) ? own : NULL;
+    return own != NULL && internal_stream_is_of(own->name, INTERNAL_OF_KAFKA_GROUPS) ? own : NULL;
 }
 
 bool shard_item(const struct shard *s, const void *key, size_t key_len, struct item *out)

@@ -13,10 +13,10 @@
 struct map_stream;
 struct shard;
 
-/* Returns the shard's stream in the lane's map if it holds Kafka consumer groups, or else NULL.
- * Only their coordinator may use its items. */
+/* Returns the shard's stream in the lane's map if it holds Kafka consumer groups or transactional
+ * ids, or else NULL. Only their coordinator may use its items. */
 const struct map_stream *shard_kafka_groups_stream(const struct shard *s);
-#define KAFKA_GROUPS_REFUSAL "this application holds Kafka consumer groups: only nodes can use it"
+#define KAFKA_GROUPS_REFUSAL "this application is a Kafka coordinator: only nodes can use it"
 
 /* Looks up an item, like items_get(). *out is valid until the caller returns to the loop. Returns
  * false if it does not exist. */

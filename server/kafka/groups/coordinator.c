@@ -6,47 +6,20 @@
  * term ends or a write fails, and is loaded from the items on the next use. */
 #include "server/kafka/groups/coordinator.h"
 
-#include "server/kafka/groups/coordinator_request.h"
-#include "server/kafka/groups/events.h"
+#include "proto/internal_stream.h"
+#include "server/kafka/groups/coordinator_kind.h"
 #include "server/kafka/groups/items.h"
-#include "server/kafka/groups/lag.h"
-#include "server/kafka/groups/shares.h"
 #include "server/lane/lane_pools.h"
 #include "server/shard/shard_trim.h"
-#include "server/tiering/store/lane_store.h"
 
 enum {
     WAITING_MAX = 4000,
     REQUEST_BYTES_MAX = 64 << 20,  /* of all requests that have no reply yet */
     SMALL_REQUEST_BYTES = 4 << 10, /* exempt from that limit, so that heartbeats continue */
     REPLY_BYTES_MAX = 16 << 20,    /* of the memory that a batch's responses use */
-    MEASURING_MAX = 4,             /* further queries get the lag of the last measurement */
-    MEASURING_MS = 1000,
     TICK_MIN_MS = 20,
     LOG_PERIOD_MS = 10000,
     RETRY_AFTER_MS = 100
-};
-
-struct kafka_coordinator {
-    struct shard_above above;
-    struct shard *shard;
-    uint64_t term;
-    struct kafka_groups *table;       /* NULL: not loaded */
-    struct kafka_group_ops measuring; /* queries that wait for their lag */
-    struct fair_queue waiting;        /* for the next batch */
-    unsigned n_measuring;
-    struct fair_pool queued, request_bytes;
-    struct kafka_group_pools table_pools;
-    bool busy; /* a batch is in flight */
-    bool expiry_due;
-    struct kafka_group_list writes; /* of the batch */
-    size_t n_proposed;
-    struct items_proposal proposal;
-    struct group_fresh fresh;
-    struct env_timer timer;
-    struct kafka_lag_run *lag; /* the periodic measurement */
-    struct log_limit log_limit;
-    struct kafka_event_log events;
 };
 
 static void start_batch(struct kafka_coordinator *c);
@@ -75,7 +48,7 @@ static void reply_to_all(struct kafka_coordinator *c, struct kafka_group_ops *li
     while (!STAILQ_EMPTY(&ops)) {
         struct kafka_coordinator_request *q = pop_request(&ops);
         fair_pool_release(&c->request_bytes, q->bytes_share, q->native->message_len);
-        kafka_lag_cancel(q->lag);
+        c->kind->release(q, code);
         kafka_coordinator_request_reply(q, c->shard, code);
     }
 }
@@ -87,8 +60,7 @@ static void reject_waiting(struct kafka_coordinator *c, int code)
         struct kafka_coordinator_request *q = pop_waiting(c);
         STAILQ_INSERT_TAIL(&all, &q->op, next);
     }
-    STAILQ_CONCAT(&all, &c->measuring);
-    c->n_measuring = 0;
+    STAILQ_CONCAT(&all, &c->held);
     reply_to_all(c, &all, code);
 }
 
@@ -108,15 +80,24 @@ static void log_failure(struct kafka_coordinator *c, const char *message, int co
     }
 }
 
+static bool is_loaded(const struct kafka_coordinator *c)
+{
+    return c->finished != NULL;
+}
+
+static void unload_table(struct kafka_coordinator *c, struct kafka_group_ops *abandoned)
+{
+    c->kind->unload(c, abandoned);
+    c->finished = NULL;
+    c->deadline_ms = NULL;
+}
+
 static void discard_table(struct kafka_coordinator *c)
 {
     struct kafka_group_ops applied = STAILQ_HEAD_INITIALIZER(applied);
-    kafka_lag_cancel(c->lag);
-    c->lag = NULL;
     env_timer_stop(&c->timer);
-    if (c->table != NULL) {
-        kafka_groups_free(c->table, &applied);
-        c->table = NULL;
+    if (is_loaded(c)) {
+        unload_table(c, &applied);
     }
     reject_waiting(c, SLUICE_E_NOT_LEADER);
     reply_to_all(c, &applied, SLUICE_E_UNKNOWN_OUTCOME);
@@ -144,42 +125,31 @@ static bool read_next_item(void *arg, struct item *item)
 
 static int load_table(struct kafka_coordinator *c, const char *account)
 {
-    struct kafka_groups *t = kafka_groups_new(account);
-    t->now_ms = env_now_ms(c->shard->lane->env);
-    t->report = kafka_event_log_report;
-    t->report_arg = &c->events;
-    t->pools = &c->table_pools;
     struct kafka_item_reader reader = {.shard = c->shard, .last.key = (const uint8_t *)""};
-    bool valid = kafka_groups_load(t, read_next_item, &reader);
+    bool valid = c->kind->load(c, account, read_next_item, &reader);
     free(reader.decrypted);
     int code = reader.code != 0 || valid ? reader.code : SLUICE_E_CORRUPT;
-    if (code == 0) {
-        c->table = t;
-        return 0;
+    if (code != 0) {
+        log_failure(c, c->kind->load_failure, code);
+        struct kafka_group_ops none = STAILQ_HEAD_INITIALIZER(none);
+        unload_table(c, &none);
     }
-    log_failure(c, "cannot load Kafka consumer groups", code);
-    struct kafka_group_ops none = STAILQ_HEAD_INITIALIZER(none);
-    kafka_groups_free(t, &none);
     return code;
 }
 
-/* Loads the table if necessary, and gives it the map and the time. Returns 0 or an error code. */
-static int prepare_table(struct kafka_coordinator *c)
+int kafka_coordinator_prepare(struct kafka_coordinator *c)
 {
     struct shard *s = c->shard;
     const struct map_stream *own = shard_kafka_groups_stream(s);
     if (!is_leader(s) || own == NULL) {
         return SLUICE_E_NOT_LEADER;
     }
-    if (!shard_clocks_heard(s) || (c->table == NULL && c->busy)) {
+    if (!shard_clocks_heard(s) || (!is_loaded(c) && c->busy)) {
         return SLUICE_E_BUSY;
     }
-    int code = c->table == NULL ? load_table(c, own->account) : 0;
+    int code = is_loaded(c) ? 0 : load_table(c, own->account);
     if (code == 0) {
-        c->table->map = s->lane->map;
-        c->table->now_ms = env_now_ms(s->lane->env);
-        c->table->wall_ms = shard_time(s);
-        c->table->keep_deleted_ms = lane_store_keep_deleted_ms(s->lane);
+        c->kind->prepare(c);
     }
     return code;
 }
@@ -188,10 +158,9 @@ static int prepare_table(struct kafka_coordinator *c)
 
 static void schedule_tick(struct kafka_coordinator *c)
 {
-    if (c->table != NULL && c->table->deadline_ms != UINT64_MAX) {
+    if (is_loaded(c) && *c->deadline_ms != UINT64_MAX) {
         uint64_t now_ms = env_now_ms(c->shard->lane->env);
-        env_timer_start_ms(&c->timer,
-                           max_u64(c->table->deadline_ms, now_ms + TICK_MIN_MS) - now_ms);
+        env_timer_start_ms(&c->timer, max_u64(*c->deadline_ms, now_ms + TICK_MIN_MS) - now_ms);
     }
 }
 
@@ -200,12 +169,15 @@ static void finish_batch(struct kafka_coordinator *c, int code)
     kafka_group_writes_free(&c->writes);
     if (code != 0) {
         discard_table(c);
-    } else if (c->table != NULL) {
-        reply_to_all(c, &c->table->finished, 0);
+    } else if (is_loaded(c)) {
+        if (c->kind->committed != NULL) {
+            c->kind->committed(c);
+        }
+        reply_to_all(c, c->finished, 0);
     }
     c->busy = false;
     schedule_tick(c);
-    if (c->waiting.n > 0) {
+    if (c->waiting.n > 0 || c->wanted) {
         start_batch(c);
     }
 }
@@ -219,7 +191,7 @@ static void fail_write(struct kafka_coordinator *c, int code)
 {
     if (code != SLUICE_E_UNKNOWN_OUTCOME && code != SLUICE_E_NOT_LEADER &&
         code != SLUICE_E_NOT_READY && code != SLUICE_E_BUSY) {
-        log_failure(c, "cannot store Kafka consumer groups", code);
+        log_failure(c, c->kind->store_failure, code);
     }
     finish_batch(c, code);
 }
@@ -229,7 +201,7 @@ static void on_entry_committed(struct items_proposal *proposal, int code)
     struct kafka_coordinator *c = container_of(proposal, struct kafka_coordinator, proposal);
     if (code != 0) {
         fail_write(c, code);
-    } else if (c->table != NULL && c->n_proposed < c->writes.n) {
+    } else if (is_loaded(c) && c->n_proposed < c->writes.n) {
         propose_next_entry(c);
     } else {
         finish_batch(c, 0);
@@ -251,22 +223,14 @@ static void propose_next_entry(struct kafka_coordinator *c)
 
 static void apply_batch(struct kafka_coordinator *c)
 {
-    struct kafka_groups *t = c->table;
     for (size_t bytes = 0; c->waiting.n > 0 && bytes < REPLY_BYTES_MAX;) {
         struct kafka_coordinator_request *q = pop_waiting(c);
-        kafka_coordinator_request_apply(q, t);
+        env_random(c->shard->lane->env, q->op.random, sizeof q->op.random);
+        c->kind->apply(q);
         bytes += q->op.arena.total + q->op.encoded.len;
     }
-    /* Timeouts come last, so that a slow batch does not expel members whose heartbeats waited. */
-    if (t->deadline_ms <= t->now_ms) {
-        kafka_groups_tick(t);
-    }
-    if (c->expiry_due) {
-        c->expiry_due = false;
-        uint64_t now_ms = shard_expiry_time(c->shard), period_ms = KAFKA_GROUP_RETENTION_MS;
-        t->expiry_delay_ms = shard_delayed_period(c->shard, period_ms, now_ms) - period_ms;
-        kafka_groups_expire(t, now_ms);
-    }
+    c->writes = c->kind->collect(c, c->expiry_due);
+    c->expiry_due = false;
 }
 
 static void start_batch(struct kafka_coordinator *c)
@@ -274,7 +238,8 @@ static void start_batch(struct kafka_coordinator *c)
     if (c->busy) {
         return;
     }
-    int code = prepare_table(c);
+    c->wanted = false;
+    int code = kafka_coordinator_prepare(c);
     if (code != 0) {
         reject_waiting(c, code);
         schedule_tick(c);
@@ -282,15 +247,20 @@ static void start_batch(struct kafka_coordinator *c)
     }
     c->busy = true;
     apply_batch(c);
-    c->writes = kafka_groups_collect_writes(c->table);
     c->n_proposed = 0;
     if (c->writes.n > 0) {
         propose_next_entry(c);
-    } else if (!STAILQ_EMPTY(&c->table->finished)) {
+    } else if (!STAILQ_EMPTY(c->finished)) {
         group_fresh_read(c->shard->group, &c->fresh, on_leader_confirmed);
     } else {
         finish_batch(c, 0);
     }
+}
+
+void kafka_coordinator_wake(struct kafka_coordinator *c)
+{
+    c->wanted = true;
+    start_batch(c);
 }
 
 static void on_tick_due(struct env_timer *timer)
@@ -313,56 +283,46 @@ static void on_role_change(struct shard_above *above)
 static void on_shard_closed(struct shard_above *above)
 {
     struct kafka_coordinator *c = container_of(above, struct kafka_coordinator, above);
-    sluice_assert(!c->busy && c->table == NULL && c->request_bytes.used == 0);
+    sluice_assert(!c->busy && !is_loaded(c) && c->request_bytes.used == 0);
     fair_pool_deinit(&c->queued);
     fair_pool_deinit(&c->request_bytes);
-    kafka_group_pools_deinit(&c->table_pools);
+    c->kind->deinit(c);
     env_timer_close(&c->timer);
     free(c);
 }
 
-static struct kafka_coordinator *find_coordinator(const struct shard *s)
+struct kafka_coordinator *kafka_coordinator_find(const struct shard *s)
 {
     bool found = s->above != NULL && s->above->role == on_role_change;
     return found ? container_of(s->above, struct kafka_coordinator, above) : NULL;
 }
 
-/* Returns NULL unless this replica leads a stream of groups. */
+/* Returns NULL unless this replica leads a coordinator's stream. */
 static struct kafka_coordinator *open_coordinator(struct shard *s)
 {
-    if (!is_leader(s) || shard_kafka_groups_stream(s) == NULL) {
+    const struct map_stream *own = is_leader(s) ? shard_kafka_groups_stream(s) : NULL;
+    if (own == NULL || !internal_stream_is(own->name, INTERNAL_KAFKA_GROUPS)) {
         return NULL;
     }
     if (s->above != NULL) {
-        return find_coordinator(s);
+        return kafka_coordinator_find(s);
     }
-    struct kafka_coordinator *c = xcalloc(1, sizeof *c);
+    const struct kafka_coordinator_kind *kind = &kafka_group_coordinator_kind;
+    struct kafka_coordinator *c = xcalloc(1, kind->size);
     if (env_timer_init(s->lane->env, &c->timer, on_tick_due) != 0) {
         free(c);
         return NULL;
     }
     c->above = (struct shard_above){.role = on_role_change, .closed = on_shard_closed};
     c->shard = s;
-    c->events.lane = s->lane;
+    c->kind = kind;
     c->term = s->term;
-    STAILQ_INIT(&c->measuring);
-    fair_pool_init(&c->queued, &s->lane->pools, "kafka_group_requests", WAITING_MAX);
-    fair_pool_init(&c->request_bytes, &s->lane->pools, "kafka_group_request_bytes",
-                   REQUEST_BYTES_MAX);
-    kafka_group_pools_init(&c->table_pools, &s->lane->pools);
+    STAILQ_INIT(&c->held);
+    fair_pool_init(&c->queued, &s->lane->pools, kind->request_pool, WAITING_MAX);
+    fair_pool_init(&c->request_bytes, &s->lane->pools, kind->request_byte_pool, REQUEST_BYTES_MAX);
+    kind->init(c);
     s->above = &c->above;
     return c;
-}
-
-const struct kafka_groups *kafka_coordinator_table(const struct shard *s)
-{
-    const struct kafka_coordinator *c = find_coordinator(s);
-    return c != NULL ? c->table : NULL;
-}
-
-static void on_periodic_lag(void *arg)
-{
-    ((struct kafka_coordinator *)arg)->lag = NULL;
 }
 
 void kafka_coordinators_tick(struct lane *l)
@@ -374,13 +334,8 @@ void kafka_coordinators_tick(struct lane *l)
         }
         c->expiry_due = true;
         start_batch(c);
-        if (c->table != NULL && c->lag == NULL) {
-            c->lag = kafka_lag_start(&(struct kafka_lag_options){.lane = l,
-                                                                 .table = c->table,
-                                                                 .group = "",
-                                                                 .deadline_ms = UINT64_MAX,
-                                                                 .done = on_periodic_lag,
-                                                                 .arg = c});
+        if (is_loaded(c) && c->kind->tick != NULL) {
+            c->kind->tick(c);
         }
     }
 }
@@ -395,33 +350,18 @@ static void enqueue(struct kafka_coordinator *c, struct kafka_coordinator_reques
     start_batch(c);
 }
 
-static void on_query_lag(void *arg)
+void kafka_coordinator_resume(struct kafka_coordinator_request *q)
 {
-    struct kafka_coordinator_request *q = arg;
-    struct kafka_coordinator *c = q->coordinator;
-    q->lag = NULL;
-    STAILQ_REMOVE(&c->measuring, &q->op, kafka_group_op, next);
-    c->n_measuring--;
-    enqueue(c, q);
+    STAILQ_REMOVE(&q->coordinator->held, &q->op, kafka_group_op, next);
+    enqueue(q->coordinator, q);
 }
 
 static void admit(struct kafka_coordinator *c, struct kafka_coordinator_request *q)
 {
-    q->coordinator = c;
     const struct tenant tenant = tenant_of_caller(q->native->caller);
     q->bytes_share = fair_pool_take(&c->request_bytes, &tenant, q->native->message_len);
-    if (q->message->query != NULL && c->n_measuring < MEASURING_MAX && prepare_table(c) == 0) {
-        const struct kafka_lag_options options = {.lane = c->shard->lane,
-                                                  .table = c->table,
-                                                  .group = q->message->query->group,
-                                                  .deadline_ms = c->table->now_ms + MEASURING_MS,
-                                                  .done = on_query_lag,
-                                                  .arg = q};
-        q->lag = kafka_lag_start(&options);
-    }
-    if (q->lag != NULL) {
-        STAILQ_INSERT_TAIL(&c->measuring, &q->op, next);
-        c->n_measuring++;
+    if (c->kind->hold != NULL && c->kind->hold(q)) {
+        STAILQ_INSERT_TAIL(&c->held, &q->op, next);
     } else {
         enqueue(c, q);
     }
@@ -455,8 +395,7 @@ static void serve_request(struct shard *s, struct request *r)
                                            !check_share(r, &c->request_bytes, r->message_len))) {
         return;
     }
-    struct kafka_coordinator_request *q =
-        kafka_coordinator_request_open(r, shard_kafka_groups_stream(s));
+    struct kafka_coordinator_request *q = kafka_coordinator_request_open(c, r);
     if (q != NULL) {
         admit(c, q);
     }
@@ -464,7 +403,7 @@ static void serve_request(struct shard *s, struct request *r)
 
 void request_kafka_coordinate(struct request *r, const struct frame *f)
 {
-    if (!r->from_front && r->caller->kind != CALLER_NODE) {
+    if (!r->from_front && !caller_may_all(r->caller)) {
         request_error(r, SLUICE_E_DENIED, "only a node's Kafka front may send this request", 0, 0);
     } else if (!request_read_shard(r, f)) {
         request_error(r, SLUICE_E_PROTOCOL, "malformed KafkaCoordinate", 0, 0);

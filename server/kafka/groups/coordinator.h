@@ -1,4 +1,4 @@
-/* Runs a table of groups (table.h) on the leader of a hidden stream "@kafka:N", on its lane. */
+/* Runs a table on the leader of a hidden stream "@kafka:N" or "@transactions:N", on its lane. */
 #ifndef SLUICE_KAFKA_GROUPS_COORDINATOR_H
 #define SLUICE_KAFKA_GROUPS_COORDINATOR_H
 
@@ -6,9 +6,9 @@ struct kafka_groups;
 struct lane;
 struct shard;
 
-/* Expires groups and measures their lag, for the lane's coordinators. Runs every 10 seconds. */
+/* Runs expiry and measures lag for the lane's coordinators. Runs every 10 seconds. */
 void kafka_coordinators_tick(struct lane *l);
-/* Returns the shard's table if this replica is a coordinator and has loaded it, or else NULL. */
+/* Returns the shard's table if this replica coordinates groups and has loaded it, or else NULL. */
 const struct kafka_groups *kafka_coordinator_table(const struct shard *s);
 
 #endif

@@ -4,9 +4,7 @@
 #include "proto/unpack.h"
 #include "server/access/delegation.h"
 #include "server/access/tenant.h"
-#include "server/kafka/groups/requests.h"
-#include "server/kafka/groups/offsets.h"
-#include "server/kafka/groups/summary.h"
+#include "server/kafka/groups/coordinator_kind.h"
 
 enum { RETRY_AFTER_MS = 50 };
 
@@ -41,8 +39,7 @@ static int decode_body(struct kafka_group_op *op, const Sluice__KafkaCoordinate 
     op->map_version = m->map_version;
     const void *body = m->body.len > 0 ? m->body.data : (const uint8_t *)"";
     int code = kafka_decode(api->request, op->version, body, m->body.len, &op->arena, request);
-    if (code == 0 && (kafka_group_request_name(api, request) == NULL ||
-                      strlen(m->client_id) > INT16_MAX || strlen(m->client_host) > INT16_MAX)) {
+    if (code == 0 && (strlen(m->client_id) > INT16_MAX || strlen(m->client_host) > INT16_MAX)) {
         return SLUICE_E_PROTOCOL;
     }
     return code;
@@ -56,33 +53,45 @@ static bool has_current_policies(const struct request *r)
            (r->at->access != NULL && access_version(r->at->access) >= front);
 }
 
+/* Without authentication, another node's own request cannot be distinguished from a client's. */
+static bool is_allowed_sender(const struct request *r, const Sluice__KafkaCoordinate *m)
+{
+    if (m->step != NULL) {
+        return caller_may_all(r->caller);
+    }
+    return r->from_front || r->caller->kind == CALLER_NODE ||
+           (m->query != NULL && caller_may_all(r->caller));
+}
+
 static int validate_request(struct kafka_coordinator_request *q)
 {
-    const Sluice__KafkaGroups *query = q->message->query;
+    const Sluice__KafkaCoordinate *m = q->message;
+    if (!is_allowed_sender(q->native, m)) {
+        return SLUICE_E_DENIED;
+    }
     if (!has_current_policies(q->native)) {
         return SLUICE_E_NOT_READY;
     }
-    if (query != NULL) {
-        bool allowed = query->group[0] == '\0' ||
-                       kafka_group_allows(&q->caller, KAFKA_GROUP_DESCRIBE, query->group);
-        return allowed ? 0 : SLUICE_E_DENIED;
+    int native_parts =
+        (m->query != NULL) + (m->step != NULL) + (m->transactions != NULL) + (m->abort != NULL);
+    if (native_parts > 1) {
+        return SLUICE_E_PROTOCOL;
     }
-    int code = decode_body(&q->op, q->message);
-    if (code == 0 && !kafka_group_allows_request(&q->caller, q->op.api, q->op.request)) {
-        return SLUICE_E_DENIED;
-    }
-    return code;
+    int code = native_parts == 0 ? decode_body(&q->op, m) : 0;
+    return code != 0 ? code : q->coordinator->kind->validate(q);
 }
 
-struct kafka_coordinator_request *kafka_coordinator_request_open(struct request *r,
-                                                                 const struct map_stream *own)
+struct kafka_coordinator_request *kafka_coordinator_request_open(struct kafka_coordinator *c,
+                                                                 struct request *r)
 {
     struct kafka_coordinator_request *q = xcalloc(1, sizeof *q);
     arena_init(&q->op.arena, SIZE_MAX);
-    memcpy(q->account, own->account, sizeof q->account);
+    memcpy(q->account, shard_kafka_groups_stream(c->shard)->account, sizeof q->account);
     q->op.allows = allows;
     q->op.user = tenant_of_caller(r->caller).user;
+    q->coordinator = c;
     q->native = r;
+    sluice__kafka_coordinate_reply__init(&q->reply);
     q->caller = (struct kafka_group_caller){r->at, r->caller, q->account};
     q->message = sluice__kafka_coordinate__unpack(unpack_memory(), r->message_len, r->message);
     int code = q->message != NULL ? validate_request(q) : SLUICE_E_PROTOCOL;
@@ -101,70 +110,34 @@ static void *encode_reply(const struct kafka_coordinator_request *q,
     return frame_encode(FRAME_KAFKA_COORDINATE_REPLY, q->native->correlation, reply, 0, len);
 }
 
-/* A query keeps its whole frame in op.encoded. */
-static void apply_query(struct kafka_coordinator_request *q, struct kafka_groups *t)
+/* The whole frame is kept in op.encoded. */
+void kafka_coordinator_request_finish(struct kafka_coordinator_request *q,
+                                      const Sluice__KafkaCoordinateReply *reply)
 {
-    Sluice__KafkaCoordinateReply reply = SLUICE__KAFKA_COORDINATE_REPLY__INIT;
-    Sluice__KafkaGroupsReply groups = SLUICE__KAFKA_GROUPS_REPLY__INIT;
-    for (size_t i = 0; i < t->groups.n; i++) { /* a restored topic's offsets may still be parked */
-        kafka_group_offsets_prune(t->groups.at[i]);
-    }
-    kafka_groups_summarize(t, &q->op, q->message->query, &groups);
-    for (size_t i = 0; i < groups.n_groups; i++) {
-        groups.groups[i]->coordinator = q->caller.lane->node->identity.node_id;
-    }
-    reply.groups = &groups;
-    q->op.encoded.data = encode_reply(q, &reply, &q->op.encoded.len);
-    STAILQ_INSERT_TAIL(&t->finished, &q->op, next);
-}
-
-void kafka_coordinator_request_apply(struct kafka_coordinator_request *q, struct kafka_groups *t)
-{
-    const struct lane *l = q->caller.lane;
-    if (q->op.api == NULL) {
-        apply_query(q, t);
-        return;
-    }
-    env_random(l->env, q->op.random, sizeof q->op.random);
-    q->op.access_version = l->access != NULL ? access_version(l->access) : 0;
-    kafka_groups_apply(t, &q->op);
-}
-
-static void audit_deletion(const struct kafka_coordinator_request *q, int code)
-{
-    const struct kafka_api *api = q->op.api;
-    if (api == NULL || (code != 0 && code != SLUICE_E_UNKNOWN_OUTCOME) ||
-        (api->key != KAFKA_API_DELETE_GROUPS && api->key != KAFKA_API_OFFSET_DELETE)) {
-        return;
-    }
-    const char *failure = code != 0          ? sluice_error_text(code)
-                          : q->op.error != 0 ? "the group does not exist or has members"
-                                             : NULL;
-    kafka_group_audit_change(&q->caller, KAFKA_GROUP_DELETE,
-                             kafka_group_request_name(api, q->op.request), api->name, failure);
+    q->op.encoded.data = encode_reply(q, reply, &q->op.encoded.len);
+    q->is_framed = true;
+    STAILQ_INSERT_TAIL(q->coordinator->finished, &q->op, next);
 }
 
 static void send_result(struct kafka_coordinator_request *q)
 {
     void *frame = q->op.encoded.data;
     size_t len = q->op.encoded.len;
-    if (q->op.api == NULL) {
+    if (q->is_framed) {
         q->op.encoded = (struct out_buffer){0};
-    } else if (frame != NULL) {
-        Sluice__KafkaCoordinateReply reply = SLUICE__KAFKA_COORDINATE_REPLY__INIT;
-        reply.body = (ProtobufCBinaryData){len, q->op.encoded.data};
-        frame = encode_reply(q, &reply, &len);
+    } else if (q->op.api == NULL || frame != NULL) {
+        q->reply.body = (ProtobufCBinaryData){len, q->op.encoded.data};
+        frame = encode_reply(q, &q->reply, &len);
     }
     if (frame != NULL) {
         request_answer_frame(q->native, 0, frame, len);
     } else {
-        request_error(q->native, SLUICE_E_TOO_LARGE, "the group's description exceeds 4 MiB", 0, 0);
+        request_error(q->native, SLUICE_E_TOO_LARGE, "the description exceeds 4 MiB", 0, 0);
     }
 }
 
 void kafka_coordinator_request_reply(struct kafka_coordinator_request *q, struct shard *s, int code)
 {
-    audit_deletion(q, code);
     if (code == 0) {
         send_result(q);
     } else if (code == SLUICE_E_NOT_LEADER) {

@@ -11,9 +11,11 @@ struct kafka_coordinator;
 struct kafka_lag_run;
 
 struct kafka_coordinator_request {
-    struct kafka_group_op op; /* without an `api` for a native query */
+    struct kafka_group_op op; /* without an `api` for a native request or a step */
     struct request *native;
     Sluice__KafkaCoordinate *message;
+    Sluice__KafkaCoordinateReply reply; /* its body is taken from op.encoded */
+    bool is_framed;                     /* by kafka_coordinator_request_finish() */
     struct kafka_group_caller caller;
     char account[16];
 
@@ -24,11 +26,12 @@ struct kafka_coordinator_request {
     struct fair_share *queue_share, *bytes_share;
 };
 
-/* Decodes and authorizes a request for the hidden stream `own`. Returns NULL if it was refused. */
-struct kafka_coordinator_request *kafka_coordinator_request_open(struct request *r,
-                                                                 const struct map_stream *own);
-/* Applies the request to the table, which then has it until it appears in `finished`. */
-void kafka_coordinator_request_apply(struct kafka_coordinator_request *q, struct kafka_groups *t);
+/* Decodes and authorizes a request. Returns NULL if it was refused. */
+struct kafka_coordinator_request *kafka_coordinator_request_open(struct kafka_coordinator *c,
+                                                                 struct request *r);
+/* Finishes a request during a batch, with a reply that need not outlive the call. */
+void kafka_coordinator_request_finish(struct kafka_coordinator_request *q,
+                                      const Sluice__KafkaCoordinateReply *reply);
 /* Sends the result if `code` is 0, or else that error, and frees the request. */
 void kafka_coordinator_request_reply(struct kafka_coordinator_request *q, struct shard *s,
                                      int code);

@@ -13,6 +13,7 @@ export const toDestination = (stream: string): string => stream.replace(/^>/, "d
 const NOUNS: Record<string, string> = {
   logs: "log group",
   kafka: "consumer group slot",
+  transactions: "transaction slot",
   compact: "compacted copy",
 };
 

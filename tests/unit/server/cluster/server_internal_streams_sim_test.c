@@ -56,6 +56,7 @@ static const struct expectation {
     [INTERNAL_LOG_INDEX] = {"@logs:", "log group ", LOGS},
     [INTERNAL_LOG_EVENTS] = {">logs:", "log group ", LOGS, .locked = true, .in_backup_file = true},
     [INTERNAL_KAFKA_GROUPS] = {"@kafka:3", "consumer group slot 3", NOBODY},
+    [INTERNAL_KAFKA_TRANSACTIONS] = {"@transactions:3", "transaction slot 3", NOBODY},
     [INTERNAL_COMPACTED_COPY] = {">compact:", "compacted copy ", SOURCE, .has_kms_key = true,
                                  .locked = true},
 };
