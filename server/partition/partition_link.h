@@ -22,7 +22,8 @@ struct partition_link {
     uint32_t partition;
     struct front_shard_call *call; /* in flight, or NULL */
     partition_link_cb cb;
-    bool in_zone; /* the reader has chosen this node for its zone, not as the leader */
+    bool in_zone;     /* the reader has chosen this node for its zone, not as the leader */
+    bool uncommitted; /* reads and positions include open and aborted transactions */
 };
 
 struct partition_link partition_link_make(struct lane *l, struct front_client *client,

@@ -5,6 +5,7 @@
 #ifndef SLUICE_PARTITION_OFFSETS_H
 #define SLUICE_PARTITION_OFFSETS_H
 
+#include <stdbool.h>
 #include <stdint.h>
 
 struct kafka_offsets_query;
@@ -21,13 +22,14 @@ struct kafka_offsets_request {
     const uint8_t *stream_id; /* 16 bytes; copied */
     uint32_t partition;
     enum kafka_offsets_kind kind;
+    bool stable; /* `end` is the stable offset, which open transactions hold back */
 };
 
 /* Values that were not requested are -1. */
 struct kafka_offsets {
     int code;           /* 0 or a SLUICE_E_ code, which kafka_shard_error(code, false) translates */
     int64_t start, end; /* no record is at or after `end` (map_partition_reported_end()) */
-    int64_t limit;      /* the next record's offset; only a restore's gap lies after `end` */
+    int64_t limit;      /* the next record's offset; a restore's gap can lie before it */
 };
 
 typedef void (*kafka_offsets_cb)(const struct kafka_offsets *result, void *user);

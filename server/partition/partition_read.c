@@ -120,7 +120,8 @@ static void on_range(const struct kafka_offsets *range, void *user)
 static void check_range(struct partition_read *read, enum kafka_offsets_kind kind)
 {
     const struct partition_link *link = &read->link;
-    const struct kafka_offsets_request request = {link->stream_id, link->partition, kind};
+    const struct kafka_offsets_request request = {
+        .stream_id = link->stream_id, .partition = link->partition, .kind = kind};
     read->range = kafka_offsets_query(link->lane, link->client, &request, on_range, read);
 }
 

@@ -233,7 +233,7 @@ void shard_fetch_wake(struct shard *s);               /* records or a close were
 void shard_fetch_reject(struct shard *s, int code);
 /* Drops a fetch if it is waiting for records. */
 void shard_fetch_cancel(struct shard *s, uint64_t connection, uint64_t correlation);
-/* How long ago the record at `offset` arrived; 0 at the end. */
+/* How long ago the record at `offset` arrived; 0 from the stable offset on. */
 uint64_t shard_millis_behind(const struct shard *s, uint64_t offset);
 /* Returns true if a reader in this replica's zone is better served by the leader. */
 bool shard_lags_leader(const struct shard *s);
@@ -263,7 +263,8 @@ bool shard_offset_ready(struct shard *s, uint64_t offset, void (*resume)(void *a
 bool shard_place_ready(struct shard *s, int kind, uint64_t offset, uint64_t time_ms,
                        void (*resume)(void *arg), void *arg);
 /* Turns *offset into that of a position whose kind is TRIM_HORIZON, AT_TIME or AT_OFFSET, by what
- * this replica has. Only AT_TIME can need the object store (tier.h). `w` may be NULL. */
+ * this replica has. Only AT_TIME can need the object store (tier.h). `w` may be NULL.
+ * The result can be past the stable offset. */
 enum tier_status shard_place(struct shard *s, int kind, uint64_t *offset, uint64_t time_ms,
                              struct tier_waiter *w);
 /* Runs `then` when a quorum confirmed this node as the leader; else answers. `then` begins with shard_confirmed(): false: it was answered. */

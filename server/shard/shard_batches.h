@@ -42,6 +42,9 @@ struct shard_batches_read {
     const char *why;
     struct backlog_read paced;
     bool shared;                         /* each piece of `iov` is a shared_batch's data */
+    /* shard_committed.c */
+    uint64_t wanted_limit;               /* the owner's; read.limit also allows for aborted ones */
+    uint8_t *gaps;                       /* the gap batches that replace aborted ones, or NULL */
 };
 
 /* One reader's. Zeroed at first, but for shard and the callbacks. */

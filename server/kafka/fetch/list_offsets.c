@@ -124,9 +124,9 @@ static void start_lookup(struct offset_lookup *x)
     struct partition_link link = partition_link_make(call->lane, kafka_call_shards(call), stream_id,
                                                      (uint32_t)x->out->partition_index);
     if (time_ms == TIME_LATEST || time_ms == TIME_EARLIEST) {
-        const struct kafka_offsets_request request = {stream_id, link.partition,
-                                                      time_ms == TIME_LATEST ? KAFKA_OFFSETS_END
-                                                                             : KAFKA_OFFSETS_START};
+        const struct kafka_offsets_request request = {
+            stream_id, link.partition,
+            time_ms == TIME_LATEST ? KAFKA_OFFSETS_END : KAFKA_OFFSETS_START, !link.uncommitted};
         x->query = kafka_offsets_query(link.lane, link.client, &request, on_offsets, x);
     } else {
         link.client = call->lane->closing ? link.client : open_searcher(x->list);

@@ -177,7 +177,7 @@ void time_search_start(struct time_search *search, const struct partition_link *
                              .highest = time_ms == TIME_SEARCH_HIGHEST,
                              .cb = cb};
     const struct kafka_offsets_request request = {link->stream_id, link->partition,
-                                                  KAFKA_OFFSETS_RANGE};
+                                                  KAFKA_OFFSETS_RANGE, !link->uncommitted};
     search->range =
         kafka_offsets_query(link->lane, link->client, &request, on_search_range, search);
 }
