@@ -2,6 +2,14 @@
 #include "server/kafka/handlers.h"
 
 #include "server/kafka/connection.h"
+#include "server/shard/transactions.h"
+
+enum {
+    NOT_ANNOUNCED = -1,
+    PRODUCE_BEFORE_TRANSACTIONS = 9,
+    INIT_PRODUCER_ID_BEFORE_TRANSACTIONS = 4,
+    TRANSACTION_VERSION = 2 /* KIP-890 */
+};
 
 static const kafka_handler handlers[KAFKA_API_COUNT] = {
     /* connections */
@@ -11,7 +19,6 @@ static const kafka_handler handlers[KAFKA_API_COUNT] = {
 
     /* produce/ */
     [KAFKA_INDEX_PRODUCE] = kafka_handle_produce,
-    [KAFKA_INDEX_INIT_PRODUCER_ID] = kafka_handle_init_producer_id,
 
     /* fetch/ */
     [KAFKA_INDEX_FETCH] = kafka_handle_fetch,
@@ -56,6 +63,12 @@ static const kafka_handler handlers[KAFKA_API_COUNT] = {
     [KAFKA_INDEX_DESCRIBE_USER_SCRAM_CREDENTIALS] = kafka_handle_describe_user_scram_credentials,
     [KAFKA_INDEX_ALTER_USER_SCRAM_CREDENTIALS] = kafka_handle_alter_user_scram_credentials,
     [KAFKA_INDEX_DESCRIBE_DELEGATION_TOKEN] = kafka_handle_describe_delegation_token,
+
+    /* transactions/ */
+    [KAFKA_INDEX_INIT_PRODUCER_ID] = kafka_handle_init_producer_id,
+    [KAFKA_INDEX_ADD_PARTITIONS_TO_TXN] = kafka_handle_add_partitions_to_txn,
+    [KAFKA_INDEX_ADD_OFFSETS_TO_TXN] = kafka_handle_add_offsets_to_txn,
+    [KAFKA_INDEX_END_TXN] = kafka_handle_end_txn,
     [KAFKA_INDEX_LIST_TRANSACTIONS] = kafka_handle_list_transactions,
     [KAFKA_INDEX_DESCRIBE_TRANSACTIONS] = kafka_handle_describe_transactions,
 };
@@ -79,6 +92,47 @@ static bool software_has_codecs(const char *name)
     return false;
 }
 
+static int16_t choose_max_version(const struct kafka_call *call, const struct kafka_api *api)
+{
+    /* A newer client must repeat its request, because this response cannot have features. With a
+     * full list, franz-go would not. */
+    if (kafka_handler_find(api) == NULL || (call->request == NULL && api != call->api)) {
+        return NOT_ANNOUNCED;
+    }
+    if (call->lane->map->level >= FEATURE_LEVEL_TRANSACTIONS) {
+        return api->max_version;
+    }
+    /* Some clients use one broker's versions with all others, which may be older (X12). */
+    switch (api->key) {
+    case KAFKA_API_PRODUCE:
+        return PRODUCE_BEFORE_TRANSACTIONS;
+    case KAFKA_API_INIT_PRODUCER_ID:
+        return INIT_PRODUCER_ID_BEFORE_TRANSACTIONS;
+    case KAFKA_API_ADD_PARTITIONS_TO_TXN:
+    case KAFKA_API_ADD_OFFSETS_TO_TXN:
+    case KAFKA_API_END_TXN:
+    case KAFKA_API_WRITE_TXN_MARKERS:
+    case KAFKA_API_TXN_OFFSET_COMMIT:
+    case KAFKA_API_DESCRIBE_PRODUCERS:
+        return NOT_ANNOUNCED;
+    default:
+        return api->max_version;
+    }
+}
+
+static void announce_features(struct kafka_call *call)
+{
+    struct kafka_api_versions_response *r = call->response;
+    KAFKA_ARRAY(call, r, supported_features, 1);
+    KAFKA_ARRAY(call, r, finalized_features, 1);
+    r->supported_features->name = r->finalized_features->name = "transaction.version";
+    r->supported_features->min_version = 1; /* clients of ApiVersions 3 fail on 0 */
+    r->supported_features->max_version = TRANSACTION_VERSION;
+    r->finalized_features->min_version_level = TRANSACTION_VERSION;
+    r->finalized_features->max_version_level = TRANSACTION_VERSION;
+    r->finalized_features_epoch = call->lane->map->level;
+}
+
 void kafka_handle_api_versions(struct kafka_call *call)
 {
     const struct kafka_api_versions_request *request = call->request;
@@ -89,16 +143,20 @@ void kafka_handle_api_versions(struct kafka_call *call)
     KAFKA_ARRAY(call, response, api_keys, KAFKA_API_COUNT);
     response->n_api_keys = 0;
     for (const struct kafka_api *api = kafka_apis; api < kafka_apis + KAFKA_API_COUNT; api++) {
-        if (kafka_handler_find(api) == NULL) {
+        int16_t max_version = choose_max_version(call, api);
+        if (max_version == NOT_ANNOUNCED) {
             continue;
         }
         struct kafka_api_versions_response_version *v = &response->api_keys[response->n_api_keys++];
         v->api_key = api->key;
-        v->max_version = api->max_version;
+        v->max_version = max_version;
         /* librdkafka 2.0 compresses only if Produce is announced from version 0. */
         if (api->key != KAFKA_API_PRODUCE) {
             v->min_version = api->min_version;
         }
+    }
+    if (call->lane->map->level >= FEATURE_LEVEL_TRANSACTIONS) {
+        announce_features(call);
     }
     kafka_call_respond(call);
 }

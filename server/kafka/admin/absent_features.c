@@ -1,7 +1,6 @@
-/* Requests for ACLs, SCRAM users, delegation tokens and transactions, which Sluice lacks.
+/* Requests for ACLs, SCRAM users and delegation tokens, which Sluice lacks.
  * Tools list them at their start, so a listing gets the response of a Kafka cluster on which the
  * feature is off or unused. A change is refused with the name of Sluice's counterpart. */
-#include "proto/util/str.h"
 #include "server/kafka/handlers.h"
 
 #define NO_ACLS "No Authorizer is configured: Sluice uses policies instead; see 'sluice policy'"
@@ -89,37 +88,5 @@ void kafka_handle_describe_delegation_token(struct kafka_call *call)
 {
     struct kafka_describe_delegation_token_response *response = call->response;
     response->error_code = KAFKA_E_DELEGATION_TOKEN_AUTH_DISABLED;
-    kafka_call_respond(call);
-}
-
-/* ---- transactions ---- */
-
-void kafka_handle_list_transactions(struct kafka_call *call)
-{
-    static const char *const states[] = {"Empty",        "Ongoing",          "PrepareCommit",
-                                         "PrepareAbort", "CompleteCommit",   "CompleteAbort",
-                                         "Dead",         "PrepareEpochFence"};
-    const struct kafka_list_transactions_request *request = call->request;
-    struct kafka_list_transactions_response *response = call->response;
-    KAFKA_ARRAY(call, response, unknown_state_filters, request->n_state_filters);
-    response->n_unknown_state_filters = 0;
-    for (int32_t i = 0; i < request->n_state_filters; i++) {
-        if (!str_in_list(request->state_filters[i], states, ARRAY_LEN(states))) {
-            response->unknown_state_filters[response->n_unknown_state_filters++] =
-                request->state_filters[i];
-        }
-    }
-    kafka_call_respond(call);
-}
-
-void kafka_handle_describe_transactions(struct kafka_call *call)
-{
-    const struct kafka_describe_transactions_request *request = call->request;
-    struct kafka_describe_transactions_response *response = call->response;
-    KAFKA_ARRAY(call, response, transaction_states, request->n_transactional_ids);
-    for (int32_t i = 0; i < request->n_transactional_ids; i++) {
-        response->transaction_states[i].error_code = KAFKA_E_TRANSACTIONAL_ID_NOT_FOUND;
-        response->transaction_states[i].transactional_id = request->transactional_ids[i];
-    }
     kafka_call_respond(call);
 }

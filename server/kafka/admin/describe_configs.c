@@ -150,6 +150,8 @@ static void describe_broker_settings(struct admin_item *item, const char *name)
     const struct map_node *own = cluster_map_node(call->lane->map, node->identity.node_id);
     const char *rack =
         own != NULL && own->zone[0] != '\0' ? kafka_call_strdup(call, own->zone) : NULL;
+    const char *timeout =
+        kafka_call_printf(call, "%" PRIu64, call->lane->settings.kafka_transaction_max_ms);
     const struct topic_setting settings[] = {
         {"broker.id", .initial = id, .type = KAFKA_CONFIG_INT},
         {"broker.rack", .initial = rack, .type = KAFKA_CONFIG_STRING},
@@ -158,6 +160,9 @@ static void describe_broker_settings(struct admin_item *item, const char *name)
         {"node.id", .initial = id, .type = KAFKA_CONFIG_INT},
         {"num.partitions", .initial = partitions, .type = KAFKA_CONFIG_INT},
         {"default.replication.factor", .initial = replicas, .type = KAFKA_CONFIG_INT},
+        {"transaction.max.timeout.ms", .initial = timeout, .type = KAFKA_CONFIG_INT},
+        {"transaction.state.log.replication.factor", .initial = replicas, .type = KAFKA_CONFIG_INT},
+        {"transactional.id.expiration.ms", .initial = "604800000", .type = KAFKA_CONFIG_INT},
         {"auto.create.topics.enable", .initial = creates, .type = KAFKA_CONFIG_BOOLEAN},
         {"delete.topic.enable", .initial = "true", .type = KAFKA_CONFIG_BOOLEAN}};
     reserve_entries(item, ARRAY_LEN(settings) + LISTENER_SETTINGS + TOPIC_SETTINGS);

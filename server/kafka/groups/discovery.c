@@ -1,11 +1,15 @@
 /* FindCoordinator and ListGroups. Every node relays requests for every group, so a group's broker
  * is only the one that saves a hop. */
+#include "server/kafka/groups/discovery.h"
+
 #include "server/kafka/brokers.h"
 #include "server/kafka/groups/authorize.h"
 #include "server/kafka/groups/relay.h"
 #include "server/kafka/groups/requests.h"
 #include "server/kafka/handlers.h"
+#include "server/kafka/transaction_access.h"
 #include "server/lane/leader_hints.h"
+#include "server/shard/transaction_steps.h"
 
 enum { KEY_GROUP = 0, KEY_TRANSACTION = 1, FIND_LISTS_KEYS_VERSION = 4 };
 
@@ -36,19 +40,17 @@ static const struct map_node *choose_coordinator(const struct kafka_call *call,
     return node == own && kafka_find_substitute(call) != NULL ? kafka_find_substitute(call) : node;
 }
 
-static int16_t find_coordinator(struct kafka_call *call,
-                                struct kafka_find_coordinator_response_coordinator *out)
+static int16_t check_key(struct kafka_call *call,
+                         struct kafka_find_coordinator_response_coordinator *out)
 {
     const struct kafka_find_coordinator_request *q = call->request;
     const struct kafka_group_caller caller = {call->lane, call->caller, call->account};
-    const struct lane *l = call->lane;
     if (q->key_type == KEY_TRANSACTION) {
-        out->error_message = "Sluice does not support transactions: remove transactional.id, and "
-                             "disable exactly-once processing";
-        return KAFKA_E_TRANSACTIONAL_ID_AUTHORIZATION_FAILED;
+        return kafka_transaction_check_access(call, KAFKA_TRANSACTION_DESCRIBE, out->key,
+                                              &out->error_message);
     }
     if (q->key_type != KEY_GROUP) {
-        out->error_message = "Sluice has coordinators only for consumer groups";
+        out->error_message = "Sluice has coordinators only for consumer groups and transactions";
         return KAFKA_E_INVALID_REQUEST;
     }
     if (strlen(out->key) > KAFKA_GROUP_NAME_MAX) {
@@ -59,8 +61,27 @@ static int16_t find_coordinator(struct kafka_call *call,
         out->error_message = "the caller needs sluice:UseApplication on the group";
         return KAFKA_E_GROUP_AUTHORIZATION_FAILED;
     }
-    const struct map_node *node = choose_coordinator(
-        call, kafka_group_stream(l->map, call->account, kafka_group_slot(out->key)));
+    return 0;
+}
+
+static const struct map_stream *find_key_stream(const struct kafka_call *call, const char *key)
+{
+    const struct kafka_find_coordinator_request *q = call->request;
+    if (q->key_type == KEY_GROUP) {
+        return kafka_group_stream(call->lane->map, call->account, kafka_group_slot(key));
+    }
+    const struct internal_name name = transaction_stream_name(transaction_slot(key));
+    return cluster_map_stream(call->lane->map, call->account, name.text);
+}
+
+static int16_t find_coordinator(struct kafka_call *call,
+                                struct kafka_find_coordinator_response_coordinator *out)
+{
+    int16_t error = check_key(call, out);
+    if (error != 0) {
+        return error;
+    }
+    const struct map_node *node = choose_coordinator(call, find_key_stream(call, out->key));
     if (node == NULL) {
         return KAFKA_E_COORDINATOR_NOT_AVAILABLE;
     }
@@ -98,19 +119,23 @@ void kafka_handle_find_coordinator(struct kafka_call *call)
 
 /* The broker that lists a slot does not depend on the coordinator. Otherwise a move between the
  * client's requests, or brokers that disagree about the leader, would omit or repeat its groups. */
+bool kafka_broker_lists_slot(const struct kafka_call *call, unsigned slot)
+{
+    const struct lane *l = call->lane;
+    const struct map_node *node = NULL;
+    for (unsigned i = 0; node == NULL && i < l->map->n_nodes; i++) {
+        node = &l->map->nodes[(slot + i) % l->map->n_nodes];
+        node = kafka_node_is_broker(call, node) ? node : NULL;
+    }
+    return node == NULL || node->id == l->node->identity.node_id;
+}
+
 static bool lists_slot(struct kafka_call *call, int32_t slot, void *request)
 {
     (void)request;
-    const struct lane *l = call->lane;
     const struct kafka_list_groups_response *r = call->response;
-    const struct map_stream *s = kafka_group_stream(l->map, call->account, (unsigned)slot);
-    const struct map_node *node = NULL;
-    for (unsigned i = 0; node == NULL && i < l->map->n_nodes; i++) {
-        node = &l->map->nodes[((unsigned)slot + i) % l->map->n_nodes];
-        node = kafka_node_is_broker(call, node) ? node : NULL;
-    }
-    return r->error_code == 0 && s != NULL &&
-           (node == NULL || node->id == l->node->identity.node_id);
+    return r->error_code == 0 && kafka_broker_lists_slot(call, (unsigned)slot) &&
+           kafka_group_stream(call->lane->map, call->account, (unsigned)slot) != NULL;
 }
 
 static void merge_listed(struct kafka_call *call, int32_t slot, void *response)

@@ -11,8 +11,10 @@ struct kafka_relay {
     struct kafka_relay_plan plan;
     int32_t index;
     bool map_unconfirmed;
-    bool unavailable[KAFKA_GROUP_STREAMS]; /* further parts do not wait for these again */
+    int16_t slot_errors[KAFKA_GROUP_STREAMS]; /* further parts fail with these at once */
 };
+
+/* ---- the coordinators of groups ---- */
 
 static int16_t translate_error(const struct kafka_api *api, int code)
 {
@@ -28,12 +30,30 @@ static int16_t translate_error(const struct kafka_api *api, int code)
                                              : KAFKA_E_NOT_COORDINATOR;
 }
 
+static int16_t route_part(struct kafka_call *call, int32_t index, struct kafka_group_exchange *x)
+{
+    const char *group = kafka_group_request_name(call->api, x->request);
+    if (strlen(group) > KAFKA_GROUP_NAME_MAX) {
+        return KAFKA_E_INVALID_GROUP_ID;
+    }
+    if (!kafka_group_allows_request(&x->caller, call->api, x->request)) {
+        return KAFKA_E_GROUP_AUTHORIZATION_FAILED;
+    }
+    x->slot = call->api->key == KAFKA_API_LIST_GROUPS ? (unsigned)index : kafka_group_slot(group);
+    return 0;
+}
+
+static const struct kafka_relay_target group_coordinators = {
+    .route = route_part, .translate_error = translate_error, .fail = kafka_group_response_fail};
+
+/* ---- parts ---- */
+
 static void finish_part(struct kafka_relay *relay, int16_t error)
 {
     struct kafka_group_exchange *x = &relay->exchange;
     if (error != 0) {
         kafka_init(x->api->response, x->response);
-        kafka_group_response_fail(x->api, x->request, x->response, x->arena, error);
+        relay->plan.target->fail(x->api, x->request, x->response, x->arena, error);
     }
     if (relay->plan.merge != NULL) {
         relay->plan.merge(relay->call, relay->index, x->response);
@@ -44,18 +64,15 @@ static void finish_part(struct kafka_relay *relay, int16_t error)
 static int16_t send_part(struct kafka_relay *relay)
 {
     struct kafka_group_exchange *x = &relay->exchange;
-    const char *group = kafka_group_request_name(x->api, x->request);
-    if (strlen(group) > KAFKA_GROUP_NAME_MAX) {
-        return KAFKA_E_INVALID_GROUP_ID;
+    int16_t error = relay->plan.target->route(relay->call, relay->index, x);
+    if (error != 0) {
+        return error;
     }
-    if (!kafka_group_allows_request(&x->caller, x->api, x->request)) {
-        return KAFKA_E_GROUP_AUTHORIZATION_FAILED;
+    if (relay->slot_errors[x->slot] != 0) {
+        return relay->slot_errors[x->slot];
     }
-    x->slot =
-        x->api->key == KAFKA_API_LIST_GROUPS ? (unsigned)relay->index : kafka_group_slot(group);
-    if (relay->map_unconfirmed || relay->unavailable[x->slot] ||
-        kafka_group_exchange_start(x) != 0) {
-        return translate_error(x->api, SLUICE_E_NOT_READY);
+    if (relay->map_unconfirmed || kafka_group_exchange_start(x) != 0) {
+        return relay->plan.target->translate_error(x->api, SLUICE_E_NOT_READY);
     }
     return 0;
 }
@@ -85,10 +102,14 @@ static void on_part_done(struct kafka_group_exchange *x, int code)
     struct kafka_relay *relay = container_of(x, struct kafka_relay, exchange);
     int16_t error = 0;
     if (code != 0) {
-        error = translate_error(x->api, code);
+        error = relay->plan.target->translate_error(x->api, code);
+    } else if (relay->plan.target->replied != NULL) {
+        relay->plan.target->replied(relay->call, x);
     }
     kafka_group_exchange_close(x);
-    relay->unavailable[x->slot] = error == KAFKA_E_NOT_COORDINATOR;
+    if (error == KAFKA_E_NOT_COORDINATOR || code == SLUICE_E_NOT_FOUND) {
+        relay->slot_errors[x->slot] = error;
+    }
     finish_part(relay, error);
     relay->index++;
     send_next_part(relay);
@@ -123,6 +144,7 @@ void kafka_relay_start(struct kafka_call *call, struct kafka_relay_plan plan)
         plan.merge != NULL ? kafka_call_alloc(call, call->api->response->size) : call->response;
     relay->call = call;
     relay->plan = plan;
+    relay->plan.target = plan.target != NULL ? plan.target : &group_coordinators;
     relay->exchange =
         (struct kafka_group_exchange){.caller = {call->lane, call->caller, call->account},
                                       .client = kafka_call_shards(call),

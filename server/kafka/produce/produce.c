@@ -1,8 +1,9 @@
-/* Produce and InitProducerId. A connection's Produce requests resolve their topics one at a time,
- * so that none overtakes another that waits for the controller. Then they run concurrently. */
+/* Produce. A connection's requests resolve their topics one at a time, so that none overtakes
+ * another that waits for the controller. Then they run concurrently. */
 #include "server/kafka/handlers.h"
 #include "server/kafka/produce/writer.h"
 #include "server/kafka/topic_lookup.h"
+#include "server/kafka/transaction_access.h"
 #include "server/state/map_partitions.h"
 
 enum {
@@ -22,6 +23,8 @@ struct kafka_produce {
     uint64_t arrived_ms;
     size_t pending;      /* writes, plus one until all have been started */
     const char *failure; /* with acks=0, why the connection must be closed */
+    bool transaction_checked;
+    struct kafka_refusal transaction_refusal; /* applies to all transactional batches */
 };
 
 /* A connection's requests whose topics are not resolved. */
@@ -96,14 +99,40 @@ static void write_done(struct kafka_write *write)
 
 /* ---- writes ---- */
 
+static struct kafka_refusal check_transaction(struct kafka_call *call)
+{
+    const struct kafka_produce_request *request = call->request;
+    struct kafka_refusal r = {0};
+    if (request->transactional_id == NULL) {
+        r.error = KAFKA_E_TRANSACTIONAL_ID_AUTHORIZATION_FAILED;
+        r.message = "a transactional batch needs a request with a transactional id";
+    } else if (request->acks == ACKS_NONE) { /* the commit could overtake the batch */
+        r.error = KAFKA_E_INVALID_REQUIRED_ACKS;
+        r.message = "a transactional producer must use acks=all";
+    } else {
+        r.error = kafka_transaction_check_access(call, KAFKA_TRANSACTION_USE,
+                                                 request->transactional_id, &r.message);
+    }
+    return r;
+}
+
+static bool admit_transaction(struct kafka_produce *p)
+{
+    if (!p->transaction_checked) {
+        p->transaction_refusal = check_transaction(p->call);
+        p->transaction_checked = true;
+    }
+    return p->transaction_refusal.error == 0;
+}
+
 static struct kafka_refusal check_write(struct kafka_write *write, const struct kafka_topic *topic,
                                         struct kafka_bytes records)
 {
     const struct kafka_produce_request *request = write->call->request;
     struct kafka_refusal refusal = kafka_record_batch_parse(records, &write->batch);
-    if (request->transactional_id != NULL && request->transactional_id[0] != '\0') {
-        return (struct kafka_refusal){.error = KAFKA_E_TRANSACTIONAL_ID_AUTHORIZATION_FAILED,
-                                      .message = KAFKA_NO_TRANSACTIONS};
+    struct kafka_produce *p = write->call->state;
+    if (write->batch.transactional && refusal.error == 0 && !admit_transaction(p)) {
+        return p->transaction_refusal;
     }
     if (topic->error == KAFKA_E_LEADER_NOT_AVAILABLE) {
         return (struct kafka_refusal){.error = KAFKA_E_NOT_LEADER_OR_FOLLOWER};
@@ -203,7 +232,7 @@ static void resolve_requests(struct kafka_produce_queue *q)
     q->running = false;
 }
 
-/* ---- handlers ---- */
+/* ---- the handler ---- */
 
 void kafka_handle_produce(struct kafka_call *call)
 {
@@ -220,19 +249,4 @@ void kafka_handle_produce(struct kafka_call *call)
     call->state = p;
     STAILQ_INSERT_TAIL(&q->requests, p, queue);
     resolve_requests(q);
-}
-
-/* An id is only a random number, so this needs no permission and stores nothing. As in Kafka, a
- * producer that sends its current id gets a new one. */
-void kafka_handle_init_producer_id(struct kafka_call *call)
-{
-    const struct kafka_init_producer_id_request *request = call->request;
-    struct kafka_init_producer_id_response *response = call->response;
-    if (request->transactional_id != NULL) {
-        response->error_code = KAFKA_E_TRANSACTIONAL_ID_AUTHORIZATION_FAILED;
-        response->producer_epoch = -1;
-    } else {
-        response->producer_id = (int64_t)(env_random_u64(call->lane->env) & INT64_MAX);
-    }
-    kafka_call_respond(call);
 }

@@ -94,6 +94,13 @@ struct kafka_producer *kafka_producers_get(struct kafka_producers *all, const st
     return p;
 }
 
+void kafka_producer_start_epoch(struct kafka_producer *p, uint32_t epoch)
+{
+    p->epoch = epoch;
+    p->confirmed_group = p->retry_until_ms = 0;
+    p->blocks_next = p->has_failed = p->may_resume = false;
+}
+
 static uint32_t end_sequence(const struct kafka_record_batch *b)
 {
     return (b->sequence + b->count) & BATCH_KAFKA_SEQUENCE_MAX;

@@ -13,6 +13,7 @@ struct kafka_producer {
     uint64_t key, used_ms;
     TAILQ_ENTRY(kafka_producer) by_use, of_user;
     struct kafka_producer_user *user;
+    uint32_t epoch;
     uint64_t confirmed_group; /* the shard that stored the last batch; 0 after a failure */
     /* Until retry_until_ms, the client is expected to resend [retry_first, retry_end). */
     uint64_t retry_until_ms;
@@ -34,12 +35,13 @@ struct kafka_producers {
 
 void kafka_producers_init(struct kafka_producers *all, struct fair_pools *pools);
 void kafka_producers_deinit(struct kafka_producers *all);
-/* Finds or adds a producer, and forgets old ones. The key is not 0, and covers the epoch. The
- * result is valid until the next call. A user who has used up their share loses their own least
- * recently used producer. */
+/* Finds or adds a producer, and forgets old ones. The key is not 0. The result is valid until the
+ * next call. A user who has used up their share loses their own least recently used producer. */
 struct kafka_producer *kafka_producers_get(struct kafka_producers *all, const struct tenant *tenant,
                                            uint64_t key, uint64_t now_ms);
 
+/* Forgets the outcomes of the previous epoch's batches. */
+void kafka_producer_start_epoch(struct kafka_producer *p, uint32_t epoch);
 /* Returns true if the batch directly follows one that failed. It must not be sent, because a shard
  * that has forgotten producers would accept it as the producer's first. */
 bool kafka_producer_is_blocked(const struct kafka_producer *p, const struct kafka_record_batch *b);

@@ -36,8 +36,8 @@ static struct kafka_refusal check_fields(const struct kafka_record_batch *b, uns
     if ((attributes & CONTROL) != 0) {
         return refuse(KAFKA_E_INVALID_RECORD, "clients may not write control records");
     }
-    if ((attributes & TRANSACTIONAL) != 0) {
-        return refuse(KAFKA_E_TRANSACTIONAL_ID_AUTHORIZATION_FAILED, KAFKA_NO_TRANSACTIONS);
+    if (b->transactional && b->producer_id < 0) {
+        return refuse(KAFKA_E_INVALID_RECORD, "a transactional batch must have a producer id");
     }
     if ((attributes & LOG_APPEND_TIME) != 0) {
         return refuse(KAFKA_E_INVALID_TIMESTAMP, "a producer's timestamp type must be CreateTime");
@@ -72,6 +72,7 @@ struct kafka_refusal kafka_record_batch_parse(struct kafka_bytes in, struct kafk
         .producer_id = (int64_t)__builtin_bswap64(get_u64(in.data + AT_PRODUCER_ID)),
         .epoch = __builtin_bswap16(get_u16(in.data + AT_EPOCH)),
         .sequence = header_u32(in, AT_SEQUENCE),
+        .transactional = (attributes & TRANSACTIONAL) != 0,
         .records = {in.data + HEADER_SIZE, in.len - HEADER_SIZE}};
     struct kafka_refusal refusal = check_framing(in);
     return refusal.error != 0 ? refusal

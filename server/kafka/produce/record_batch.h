@@ -8,8 +8,6 @@
 #include "server/codec/kafka_codec.h"
 #include "server/kafka/protocol/types.h"
 
-#define KAFKA_NO_TRANSACTIONS "Sluice does not support transactions; remove transactional.id"
-
 /* Why a batch is refused. All zero means that it is not. */
 struct kafka_refusal {
     int16_t error;       /* KAFKA_E_* */
@@ -23,6 +21,7 @@ struct kafka_record_batch {
     int64_t base_timestamp_ms;
     int64_t producer_id; /* negative: the producer is not idempotent */
     uint32_t epoch, sequence;
+    bool transactional;
     struct kafka_bytes records; /* still compressed; points into the input */
 };
 

@@ -2,6 +2,7 @@
 #include "server/kafka/produce/target.h"
 
 #include "proto/md5.h"
+#include "server/shard/transactions.h"
 #include "server/state/map_timestamps.h"
 
 /* The stored id covers the user, so that nobody can fence another user's producer or take its
@@ -47,7 +48,12 @@ struct kafka_batch_target kafka_target_for(const struct kafka_call *call,
         .kafka_format = call->lane->map->level >= BATCH_CODECS_FEATURE_LEVEL};
     kafka_codec_from_setting(map_stream_config(s, "compression.type"), &t.codec);
     if (batch->producer_id >= 0) {
-        derive_producer_id(call->caller, batch->producer_id, producer_id);
+        const struct kafka_produce_request *request = call->request;
+        if (batch->transactional) {
+            transaction_producer_id(request->transactional_id, batch->producer_id, producer_id);
+        } else {
+            derive_producer_id(call->caller, batch->producer_id, producer_id);
+        }
         t.identity.producer_id = producer_id;
         t.identity.producer_epoch = batch->epoch;
         t.identity.producer_sequence = batch->sequence;

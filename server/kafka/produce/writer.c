@@ -28,7 +28,9 @@ enum {
     RETRY_MAX_MS = 1000,
     RETRY_SLOTS = 64,
     RETRY_BYTES_PER_MS = 8 << 10, /* for one throttled shard, because each retry is converted */
-    FORWARDS_BEFORE_REDIRECT = 200
+    FORWARDS_BEFORE_REDIRECT = 200,
+    ABORTABLE_FROM_VERSION = 11,
+    IMPLICIT_JOIN_FROM_VERSION = 12
 };
 
 #define AFTER_FAILURE "an earlier batch of this producer failed; retry in order"
@@ -87,8 +89,12 @@ static uint64_t now_ms(const struct kafka_write *write)
 static struct kafka_producer *producer_of(const struct kafka_write *write)
 {
     const struct tenant tenant = tenant_of_caller(write->call->caller);
-    return kafka_producers_get(&write->writer->all->producers, &tenant, write->producer_key,
-                               now_ms(write));
+    struct kafka_producer *p = kafka_producers_get(&write->writer->all->producers, &tenant,
+                                                   write->producer_key, now_ms(write));
+    if (p->epoch != write->batch.epoch) {
+        kafka_producer_start_epoch(p, write->batch.epoch);
+    }
+    return p;
 }
 
 /* Returns the time from which the batch is no longer sent. */
@@ -152,10 +158,23 @@ static void name_future_records(struct kafka_write *write)
     }
 }
 
+static int16_t translate_failure(const struct kafka_write *write,
+                                 const struct front_shard_result *r)
+{
+    if (write->batch.transactional && r->code == SLUICE_E_PRODUCER_UNKNOWN) {
+        return KAFKA_E_INVALID_PRODUCER_ID_MAPPING;
+    }
+    if (write->batch.transactional && r->code == SLUICE_E_NOT_ACTIVE) {
+        return write->call->version >= ABORTABLE_FROM_VERSION ? KAFKA_E_TRANSACTION_ABORTABLE
+                                                              : KAFKA_E_INVALID_TXN_STATE;
+    }
+    return kafka_shard_error(r->code, r->unknown);
+}
+
 static void record_failure(struct kafka_write *write, const struct front_shard_result *r)
 {
     struct kafka_attempt *a = &write->attempt;
-    int16_t error = kafka_shard_error(r->code, r->unknown);
+    int16_t error = translate_failure(write, r);
     const char *message = sluice_error_text(r->code);
     if (error == KAFKA_E_NOT_LEADER_OR_FOLLOWER) {
         a->code = r->code;
@@ -195,6 +214,16 @@ static void put_replied(const struct front_shard_result *r, void *user)
     writer_step(w);
 }
 
+static Sluice__TransactionStep make_join_step(const struct kafka_write *write)
+{
+    const struct kafka_produce_request *request = write->call->request;
+    Sluice__TransactionStep step = SLUICE__TRANSACTION_STEP__INIT;
+    step.transactional_id = (char *)request->transactional_id;
+    step.producer_id = write->batch.producer_id;
+    step.implicit = write->call->version >= IMPLICIT_JOIN_FROM_VERSION;
+    return step;
+}
+
 /* Sends the converted batch, unless the conversion has refused it. */
 static void send_put(const struct write_conversion *c)
 {
@@ -219,6 +248,11 @@ static void send_put(const struct write_conversion *c)
     put.kib = c->stored.kib;
     put.put_units = c->stored.put_units;
     put.pipelined = w->in_flight > 0 && write->batch.producer_id < 0;
+    Sluice__TransactionStep step;
+    if (write->batch.transactional) {
+        step = make_join_step(write);
+        put.transaction = &step;
+    }
     uint64_t end_ms = write->arrived_ms + write->timeout_ms;
     uint64_t left_ms = end_ms - min_u64(end_ms, now_ms(write));
     const struct front_shard_request request = {
@@ -563,7 +597,9 @@ void kafka_write_start(struct kafka_write *write)
                                   hash_key(write->topic, strnlen(write->topic, NAME_MAX_LEN)),
                                   (uint64_t)write->response->index};
     uint64_t key = hash_key(partition, sizeof partition);
-    const uint64_t producer[] = {key, (uint64_t)write->batch.producer_id, write->batch.epoch};
+    /* Under KIP-890 each transaction has a new epoch, so the epochs share one entry. */
+    const uint64_t producer[] = {key, (uint64_t)write->batch.producer_id,
+                                 write->batch.transactional ? UINT64_MAX : write->batch.epoch};
     write->producer_key = hash_key(producer, sizeof producer);
     struct kafka_writer *w = id_table_get(&all->by_key, key);
     if (w == NULL) {
