@@ -108,6 +108,7 @@ struct replica_status {
     uint64_t local_bytes;    /* of its records on this node's disk */
     bool copying;            /* the map lists it as joining */
     bool opened, closed, expired, oversize; /* shard.h */
+    bool must_roll;        /* it has TRANSACTIONS_RANGES_ROLL aborted ranges */
     uint64_t next_offset, log_time_ms; /* if closed */
     uint8_t kafka_producers; /* if closed: enum dedupe_kafka_status */
     const struct replica_heat *heat; /* leader only, in the memory of the list that the status is in; NULL: nothing was written lately */

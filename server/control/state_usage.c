@@ -192,6 +192,8 @@ static uint64_t measure_shards(const struct map_stream *s, const struct controll
     case CONTROLLER_RESHARD_BEGIN:
     case CONTROLLER_SCALE:
         return e->n_parents == 1 && s->target == 0 ? CHILDREN_MAX : 0;
+    case CONTROLLER_SHARD_ROLL:
+        return 1;
     case CONTROLLER_RESHARD_TARGET:
         if (2 * e->target == s->n_open) {
             return 0;

@@ -311,6 +311,8 @@ static void fill_status(struct shard *s, struct replica_status *st, struct repli
     st->log_time_ms = s->state.time_ms;
     st->kafka_producers = s->state.closed ? (uint8_t)dedupe_kafka_status(s->state.dedupe) : 0;
     st->oversize = s->oversize;
+    const struct transactions *t = s->state.transactions;
+    st->must_roll = t != NULL && t->n_ranges >= TRANSACTIONS_RANGES_ROLL;
     st->expired = s->expired || shard_direct_drained(s);
     if (s->leading) {
         st->n_peers = group_peers(s->group, st->peers, ARRAY_LEN(st->peers));

@@ -128,6 +128,10 @@ void shard_transactions_apply(struct shard *s, const struct shard_entry *e)
         s->lane->metrics.aborted_records_total += aborted;
         shard_fetch_wake(s);
         shard_push_wake(s);
+        if (aborted > 0 && s->state.transactions != NULL &&
+            s->state.transactions->n_ranges == TRANSACTIONS_RANGES_ROLL) {
+            lane_status_changed(s->lane);
+        }
     }
 }
 

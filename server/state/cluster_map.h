@@ -106,7 +106,8 @@ struct map_partition {
     unsigned n_shards;
 };
 
-/* A split (one parent, two children) or a merge (two parents, one child) on its way. Before it is decided it can only be undone, after that only go forward (rule F29). */
+/* A split (one parent, two children), a merge (two parents, one child) or a roll (one of each) in
+ * progress. It can be undone until it is decided, and then only goes forward (rule F29). */
 struct map_reshard {
     uint64_t id;             /* the group of its first child: given once for ever */
     uint64_t began_ms;       /* by the controller's log */

@@ -54,7 +54,7 @@ void controller_entry_reshard_encode(const struct controller_entry *e, struct ou
     }
     out_bytes(out, e->at.b, 16);
     out_u32(out, e->replicas);
-    for (uint32_t i = 0; i < reshard_children(e->n_parents) * e->replicas; i++) {
+    for (uint32_t i = 0; i < reshard_children(e) * e->replicas; i++) {
         out_u16(out, (uint16_t)e->placement[i]);
     }
 }
@@ -209,7 +209,7 @@ void controller_entry_reshard_decode(struct controller_entry *e, struct cursor *
         e->parents[i] = cursor_u32(c);
     }
     cursor_bytes(c, e->at.b, 16);
-    e->shards = reshard_children(e->n_parents);
+    e->shards = reshard_children(e);
     e->replicas = cursor_u32(c);
     if (c->bad || e->replicas == 0 || e->replicas > STREAM_REPLICAS_MAX || c->left != (size_t)e->shards * e->replicas * 2) {
         c->bad = true;

@@ -96,6 +96,7 @@
  *   CONFIG             u64 version that it replaces (0: none) | u32 n | n bytes (map_config.h)
  *   NODE_LISTENERS     u32 node | list (map_listeners.h)
  *   STREAM_EXCESS      16 B stream id | u8 enum storage_excess
+ *   SHARD_ROLL         body of RESHARD_BEGIN (target 0), with one parent and one child
  *   STREAM_CREATE      may name the creator (stream_quota.h)
  *
  * Time and random choices ride in the entry; ids of groups and generations are given at apply from counters. */
@@ -138,8 +139,8 @@ enum controller_entry_kind {
     CONTROLLER_TOPIC_CREATE = 104, CONTROLLER_TOPIC_CHANGE = 105, CONTROLLER_PARTITION = 106,
     CONTROLLER_PARTITION_SPLIT = 107, CONTROLLER_NODE_KAFKA = 108,
     CONTROLLER_STREAM_REPLICAS = 109, CONTROLLER_CONFIG = 110, CONTROLLER_NODE_LISTENERS = 111,
-    CONTROLLER_STREAM_EXCESS = 112,
-    CONTROLLER_ENTRY_LAST = CONTROLLER_STREAM_EXCESS
+    CONTROLLER_STREAM_EXCESS = 112, CONTROLLER_SHARD_ROLL = 113,
+    CONTROLLER_ENTRY_LAST = CONTROLLER_SHARD_ROLL
 };
 enum { RECORD_MAX_LEAST = 1 << 20, RECORD_MAX_MOST = 10 << 20, METRICS_ALL = 0x7f, CONSUMERS_PROVISIONED = 20, CONSUMERS_ON_DEMAND = CONSUMERS_MAX, ON_DEMAND_SHARDS = 4,
        RESOURCES_BYTES_MAX = 64 << 20 }; /* the last: tags and policies of a cluster, in all */
@@ -288,8 +289,11 @@ static inline bool controller_entry_creates_stream(enum controller_entry_kind ki
            kind == CONTROLLER_STREAM_CREATE_AUTO || kind == CONTROLLER_TOPIC_CREATE;
 }
 
-/* How many children a reshard of so many parents has. */
-static inline uint32_t reshard_children(uint32_t parents) { return parents == 1 ? 2 : 1; }
+/* Returns the number of children of the reshard that an entry begins. */
+static inline uint32_t reshard_children(const struct controller_entry *e)
+{
+    return e->n_parents == 1 && e->kind != CONTROLLER_SHARD_ROLL ? 2 : 1;
+}
 
 /* Shared with the snapshot. */
 void map_node_encode(const struct map_node *n, struct out_buffer *out);

@@ -160,6 +160,7 @@ void controller_entry_meta_encode(const struct controller_entry *e, struct out_b
         out_u8(out, (uint8_t)e->wanted_replicas);
         break;
     case CONTROLLER_PARTITION_SPLIT:
+    case CONTROLLER_SHARD_ROLL:
         controller_entry_reshard_encode(e, out);
         break;
     case CONTROLLER_NODE_KAFKA:
@@ -403,6 +404,7 @@ void controller_entry_meta_decode(struct controller_entry *e, struct cursor *c)
         c->bad |= !replica_count_is_valid(e->replicas, e->wanted_replicas);
         break;
     case CONTROLLER_PARTITION_SPLIT:
+    case CONTROLLER_SHARD_ROLL:
         controller_entry_reshard_decode(e, c);
         c->bad |= e->target != 0 || e->n_parents != 1;
         break;

@@ -320,6 +320,7 @@ static void dispatch(struct controller_machine *m, const struct controller_entry
     case CONTROLLER_RESHARD_BEGIN:
     case CONTROLLER_SCALE:
     case CONTROLLER_PARTITION_SPLIT:
+    case CONTROLLER_SHARD_ROLL:
         machine_reshard_begin(m, e, r);
         break;
     case CONTROLLER_RESHARD_TARGET:

@@ -125,8 +125,10 @@ static int begin_ok(const struct controller_machine *m, const struct map_stream 
         }
     }
     const struct map_shard *a = cluster_map_shard(s, e->parents[0]);
-    bool split = e->n_parents == 1;
-    bool right = split ? hash_compare(&a->first, &e->at) < 0 && hash_compare(&e->at, &a->last) <= 0 : hash_follows(&a->last, &cluster_map_shard(s, e->parents[1])->first);
+    bool split = reshard_children(e) == 2;
+    bool right = split ? hash_compare(&a->first, &e->at) < 0 && hash_compare(&e->at, &a->last) <= 0
+                       : e->n_parents == 1 ||
+                             hash_follows(&a->last, &cluster_map_shard(s, e->parents[1])->first);
     if (!right) {
         return SLUICE_E_INVALID;
     }
@@ -165,7 +167,7 @@ void machine_reshard_begin(struct controller_machine *m, const struct controller
         memcpy(child->parents, e->parents, sizeof child->parents);
         child->first = i == 0 ? first : e->at;
         child->last = last;
-        if (i == 0 && e->n_parents == 1) {
+        if (i + 1 < e->shards) {
             hash_before(&e->at, &child->last);
         }
         child->n_replicas = e->replicas;

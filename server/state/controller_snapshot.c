@@ -377,7 +377,8 @@ static void decode_reshards(struct map_stream *s, struct cursor *c)
         x->decided = cursor_bool(c);
         decode_numbers(x->parents, &x->n_parents, PARENTS_MAX, c);
         decode_numbers(x->children, &x->n_children, CHILDREN_MAX, c);
-        c->bad |= x->id == 0 || x->n_parents == 0 || x->n_children != reshard_children(x->n_parents);
+        c->bad |= x->id == 0 || x->n_parents == 0 || x->n_children == 0 ||
+                  (x->n_parents > 1 && x->n_children > 1);
     }
 }
 

@@ -124,7 +124,7 @@ unsigned partition_chains_splits_needed(const struct map_stream *s)
         wanted += s->partitions[i].wanted && can_continue(s, &s->partitions[i], s->next_shard);
     }
     for (unsigned i = 0; i < s->n_reshards; i++) {
-        begun += s->reshards[i].n_parents == 1 && !s->reshards[i].decided;
+        begun += s->reshards[i].n_children == 2 && !s->reshards[i].decided;
     }
     return wanted > begun ? wanted - begun : 0;
 }
@@ -138,7 +138,7 @@ unsigned partition_chains_splits_allowed(const struct map_stream *s, uint32_t li
     uint32_t oldest = s->next_shard;
     unsigned begun = 0;
     for (unsigned i = 0; i < s->n_reshards; i++) {
-        if (s->reshards[i].n_parents == 1 && !s->reshards[i].decided) {
+        if (s->reshards[i].n_children == 2 && !s->reshards[i].decided) {
             oldest = (uint32_t)min_u64(oldest, s->reshards[i].children[1]);
             begun++;
         }

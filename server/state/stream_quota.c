@@ -73,7 +73,7 @@ uint64_t stream_quota_shards(const struct map_stream *s)
     }
     uint64_t splits = 0;
     for (unsigned i = 0; i < s->n_reshards; i++) {
-        splits += s->reshards[i].n_parents == 1 && !s->reshards[i].decided;
+        splits += s->reshards[i].n_children == 2 && !s->reshards[i].decided;
     }
     return reshard_open_count(s) + max_u64(splits, count_wanted_partitions(s));
 }

@@ -150,8 +150,7 @@ static int check_kafka_producers(struct controller *c, const struct map_stream *
 
 bool reshard_place(struct controller *c, const struct map_stream *s, struct controller_entry *e)
 {
-    e->kind = CONTROLLER_RESHARD_BEGIN;
-    e->shards = reshard_children(e->n_parents);
+    e->shards = reshard_children(e);
     return controller_place_shards(c, s->replicas, e) && e->replicas == s->replicas;
 }
 

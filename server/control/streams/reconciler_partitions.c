@@ -32,12 +32,11 @@ static int compare_widest_first(const void *a, const void *b)
 
 static bool propose_split(struct controller *c, const struct map_shard *shard)
 {
-    struct controller_entry e = {.n_parents = 1, .parents = {shard->shard}};
+    struct controller_entry e = {
+        .kind = CONTROLLER_PARTITION_SPLIT, .n_parents = 1, .parents = {shard->shard}};
     memcpy(e.stream_id, shard->stream->id, sizeof e.stream_id);
     hash_middle(&shard->first, &shard->last, &e.at);
-    bool placed = reshard_place(c, shard->stream, &e);
-    e.kind = CONTROLLER_PARTITION_SPLIT;
-    bool proposed = placed && reconciler_propose(c, &e);
+    bool proposed = reshard_place(c, shard->stream, &e) && reconciler_propose(c, &e);
     free(e.placement);
     return proposed;
 }

@@ -4,6 +4,7 @@
  *   undecided   the children and the parents are led, and all of the children have begun -> DECIDE; not within PATIENCE_MS -> UNDO
  *   decided     a parent says that it is closed -> ENDED; a child says that it is open -> OPENED. Never back (rule F29), however long it takes
  *   target      what can begin on the way to the wanted number of shards -> BEGIN
+ *   open        the shard reports too many aborted ranges -> SHARD_ROLL
  *   closed      the shard says that nothing is left that its retention keeps -> GONE */
 #include "server/control/streams/streams_impl.h"
 
@@ -83,6 +84,11 @@ static bool whole(struct controller *c, const struct map_stream *s, const struct
     return true;
 }
 
+static const char *reshard_noun(const struct map_reshard *x)
+{
+    return x->n_parents > 1 ? "merge" : x->n_children > 1 ? "split" : "roll";
+}
+
 static void prepare(struct controller *c, const struct map_stream *s, const struct map_reshard *x)
 {
     bool children = led(c, s, x->children, x->n_children);
@@ -93,7 +99,7 @@ static void prepare(struct controller *c, const struct map_stream *s, const stru
     } else {
         reconciler_note(
             c, "stream %.40s: the %s of shard %u is waiting for the %s shards to elect leaders",
-            s->name, x->n_parents == 1 ? "split" : "merge", x->parents[0],
+            s->name, reshard_noun(x), x->parents[0],
             children ? "old" : "new");
     }
 }
@@ -121,7 +127,7 @@ static void go_forward(struct controller *c, const struct map_stream *s, const s
         reconciler_note(c,
                         "stream %.40s: the %s of shard %u is committed; closing the old shards, "
                         "then opening the new ones",
-                        s->name, x->n_parents == 1 ? "split" : "merge", x->parents[0]);
+                        s->name, reshard_noun(x), x->parents[0]);
     }
     if ((c->settings->test_disable_server & SERVER_RULE_DECIDE) != 0 && out_of_patience(c, x, IMPATIENCE_MS)) {
         propose_step(c, s, RESHARD_STEP_UNDO, x->id, NULL);
@@ -133,7 +139,9 @@ static void scale(struct controller *c, const struct map_stream *s)
     struct reshard_step_plan plan[BEGINS_MAX];
     unsigned n = reshard_plan(s, s->target, plan, (unsigned)min_u64(BEGINS_MAX, RESHARDS_MAX - s->n_reshards));
     for (unsigned i = 0; i < n; i++) {
-        struct controller_entry e = {.n_parents = plan[i].n_parents, .at = plan[i].at, .target = s->target};
+        struct controller_entry e = {.kind = CONTROLLER_RESHARD_BEGIN,
+                                     .n_parents = plan[i].n_parents,
+                                     .at = plan[i].at, .target = s->target};
         memcpy(e.stream_id, s->id, 16);
         memcpy(e.parents, plan[i].parents, sizeof e.parents);
         bool begun = reshard_place(c, s, &e) && reconciler_propose(c, &e);
@@ -147,6 +155,42 @@ static void scale(struct controller *c, const struct map_stream *s)
     }
     reconciler_note(c, "stream %.40s: resharding to %u shards; it has %u now", s->name, s->target,
                     s->n_open);
+}
+
+static bool propose_roll(struct controller *c, const struct map_shard *m)
+{
+    struct controller_entry e = {
+        .kind = CONTROLLER_SHARD_ROLL, .n_parents = 1, .parents = {m->shard}};
+    memcpy(e.stream_id, m->stream->id, sizeof e.stream_id);
+    bool proposed = controller_machine_shards(c->machine) < CLUSTER_SHARDS_MAX &&
+                    reshard_place(c, m->stream, &e) && reconciler_propose(c, &e);
+    free(e.placement);
+    if (proposed) {
+        log_info(c->o.log, "rolling a shard with many aborted transactions", "stream=%s shard=%u",
+                 m->stream->name, m->shard);
+    } else {
+        reconciler_note(c,
+                        "stream %.40s: shard %u has many aborted transactions, and waits for a "
+                        "successor; that needs enough nodes and a free shard",
+                        m->stream->name, m->shard);
+    }
+    return proposed;
+}
+
+/* Aborted ranges exist only from feature level 15, which SHARD_ROLL needs too. */
+static void roll_shards(struct controller *c, const struct map_stream *s)
+{
+    unsigned running = s->n_reshards;
+    for (unsigned i = 0; i < s->n_open && running < BEGINS_MAX; i++) {
+        const struct map_shard *m = s->open[i];
+        const struct actual_group *a = actual_group(c, m->group);
+        if (a != NULL && a->must_roll && m->reshard == 0 && group_led(c, a)) {
+            if (!propose_roll(c, m)) {
+                return;
+            }
+            running++;
+        }
+    }
 }
 
 static bool has_expired(struct controller *c, const struct map_shard *m)
@@ -188,6 +232,8 @@ void reconcile_reshards(struct controller *c, const struct map_stream *s)
     reconcile_partitions(c, s);
     if (s->target != 0) {
         scale(c, s);
+    } else if (s->status == STREAM_ACTIVE) {
+        roll_shards(c, s);
     }
     for (unsigned i = 0; i < s->n_shards; i++) {
         const struct map_shard *m = &s->shards[i];

@@ -207,13 +207,13 @@ static bool propose_scaling_step(struct controller *c, const struct map_stream *
 {
     static const char *const reasons[] = {"a shard is near its limit", "the stream needs capacity",
                                           "adjacent shards are idle"};
-    struct controller_entry e = {
-        .n_parents = step->plan.n_parents, .at = step->plan.at, .reason = step->reason};
+    struct controller_entry e = {.kind = CONTROLLER_SCALE,
+                                 .n_parents = step->plan.n_parents,
+                                 .at = step->plan.at,
+                                 .reason = step->reason};
     memcpy(e.stream_id, s->id, 16);
     memcpy(e.parents, step->plan.parents, sizeof e.parents);
-    bool placed = reshard_place(c, s, &e);
-    e.kind = CONTROLLER_SCALE;
-    bool begun = placed && reconciler_propose(c, &e);
+    bool begun = reshard_place(c, s, &e) && reconciler_propose(c, &e);
     free(e.placement);
     if (begun) {
         stream_events_get_or_create(&c->rec.events, s)->decided[step->reason]++;

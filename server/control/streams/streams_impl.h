@@ -5,7 +5,7 @@
 #include "server/control/streams/streams.h"
 #include "server/state/scaling_plan.h"
 
-/* Chooses the nodes of the children of a RESHARD_BEGIN. Returns false if too few nodes are usable.
+/* Chooses the nodes of the children of a new reshard. Returns false if too few nodes are usable.
  * The caller frees e->placement in either case. */
 bool reshard_place(struct controller *c, const struct map_stream *s, struct controller_entry *e);
 
