@@ -270,6 +270,7 @@ struct sluice_fetched {
     size_t len;
     uint64_t tip_ms;            /* with `fresh`, and no record was there: those that come have this time or a later one. 0: not known */
     uint64_t previous_ms;       /* sluice_fetch_options.previous_ms for next_offset */
+    uint64_t unstable;          /* offsets from end_offset on that a Kafka transaction holds back */
 };
 /* The bytes are the caller's now (free()); NULL if there are none. */
 uint8_t *sluice_fetched_take(struct sluice_fetched *f);
@@ -290,7 +291,7 @@ struct sluice_fetch_options {
     uint64_t previous_ms;
     bool extras; /* keep the batches' extras (batch_extras.h); otherwise they are removed */
     /* The further kinds of batches that the caller decodes: enum batch_accepts. It needs
-     * BATCH_ACCEPTS_SPARSE to get the records that compaction has kept. */
+     * BATCH_ACCEPTS_SPARSE to get the records that compaction has kept, and to pass aborted ones. */
     uint32_t accepts;
 };
 struct sluice_fetch;
@@ -352,8 +353,8 @@ void sluice_subscription_close(struct sluice_subscription *s);
 
 /* ---- reader ------------------------------------------------------------------------------------------------------------ */
 
-/* Records of one batch, consecutive offsets, in order. In a compacted stream, offsets can be absent
- * between one call of `records` and the next. */
+/* Records of one batch, consecutive offsets, in order. Compaction and aborted Kafka transactions
+ * leave absent offsets between one call of `records` and the next. */
 struct sluice_records {
     uint32_t shard;
     uint64_t shard_created_s;

@@ -68,7 +68,7 @@ struct sluice_consumer_record {
     const void *key;
     const void *data;
     size_t key_len, data_len;
-    uint64_t offset;  /* position in the shard; only expiry and compaction leave gaps */
+    uint64_t offset;  /* position in the shard; expiry, compaction and aborts leave gaps */
     uint64_t time_ms; /* arrival time, in ms since the epoch */
     /* User records of an aggregate (AWS's KPL format) are delivered individually, all with the same
      * offset. This record is number `sub` of `subs`. A plain record is 0 of 1. */
@@ -88,9 +88,10 @@ struct sluice_consumer_records {
      * them */
     uint64_t expired;
     uint64_t tip_ms; /* reserved for Sluice's own transforms; otherwise 0 */
-    /* number of offsets directly before this batch whose records compaction has removed */
+    /* number of offsets directly before this batch whose records were aborted or compacted */
     uint64_t absent;
     uint64_t gap_end; /* reserved for Sluice's own jobs; otherwise 0 */
+    bool held;        /* with tip_ms: an open Kafka transaction hides the shard's next record */
 };
 /* Writes the record's sequence number to `text` as a decimal string. */
 void sluice_consumer_sequence(const struct sluice_consumer_shard *s,
@@ -181,7 +182,7 @@ struct sluice_consumer_options {
     const struct sluice_client_options *client;
     unsigned threads; /* number of shards processed concurrently; 0: one per CPU */
 
-    /* Both APIs. true: a batch can span offsets whose records compaction has removed. false: it
+    /* Both APIs. true: a batch can span offsets whose records were aborted or compacted. false: it
      * ends before them, so the batches of a compacted stream can be small. This field uses padding,
      * because the struct is part of sluice_transform_options and must keep its size. */
     bool sparse_batches;

@@ -163,6 +163,7 @@ struct lease {
     uint64_t idle_ns;                       /* start of the current period without records */
     struct sluice_fetch *tip;               /* fetch in flight that requests tip_ms */
     uint64_t tip_ms; /* earliest arrival time that the shard's next record can have; 0 if unknown */
+    bool tip_held;   /* an open transaction hides that record */
     bool tip_ready;  /* tip_ms has arrived and is not yet passed to process_records */
     /* bytes processed since the last heartbeat, and their smoothed rate */
     uint64_t bytes, bytes_per_s;

@@ -235,7 +235,10 @@ static void finish_process(struct lease *l)
 {
     struct sluice_consumer *c = l->consumer;
     const struct sluice_consumer_records *r = &l->records;
-    l->processed_ns = l->idle_ns = env_now_ns(c->env);
+    l->processed_ns = env_now_ns(c->env);
+    if (r->gap_end == 0) { /* a shard that gets only aborted records still needs its idle calls */
+        l->idle_ns = l->processed_ns;
+    }
     if (r->expired > 0) {
         consumer_report_expired(c, l, r->expired);
     }
@@ -476,6 +479,7 @@ static void on_tip(struct sluice_fetched *f, void *user)
     struct lease *l = user;
     l->tip = NULL;
     l->tip_ms = f->code == 0 && f->len == 0 ? f->tip_ms : 0;
+    l->tip_held = l->tip_ms != 0 && f->unstable > 0;
     l->tip_ready = true;
     consumer_lease_schedule(l);
 }
@@ -566,8 +570,8 @@ static void process_next(struct lease *l)
         lease_run(l, STEP_ENDED);
     } else if (idle_time_elapsed(l) && !request_tip(l)) {
         l->tip_ready = false;
-        l->records = (struct sluice_consumer_records){.millis_behind = l->unpacked.millis_behind,
-                                                      .tip_ms = l->tip_ms};
+        l->records = (struct sluice_consumer_records){
+            .millis_behind = l->unpacked.millis_behind, .tip_ms = l->tip_ms, .held = l->tip_held};
         lease_run(l, STEP_PROCESS);
     }
 }

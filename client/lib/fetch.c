@@ -255,7 +255,7 @@ static void fetch_take(struct sluice_fetch *f, const struct answer *a)
     struct sluice_fetched out = {.message = "", .offset = f->options.from_horizon ? max_u64(f->options.offset, m->first_offset) : f->options.offset,
                                  .next_offset = m->next_offset, .first_offset = m->first_offset, .end_offset = m->end_offset, .millis_behind = m->millis_behind,
                                  .shard_created_s = m->shard_created_s, .closed = m->closed, .children = m->children, .n_children = m->n_children, .len = len, .tip_ms = m->tip_ms,
-                                 .previous_ms = m->previous_ms,
+                                 .previous_ms = m->previous_ms, .unstable = m->unstable,
                                  .data = len > 0 ? frame_take_payload(a->reader, a->frame) : NULL};
     if (nearby && f->options.shared) {
         fetch_charge_leader(f, out.data, len);

@@ -259,6 +259,7 @@ static bool handle_run(struct engine_server *s, const struct wire_head *h)
     const struct engine_input in = {.records = s->records,
                                     .n = h->n,
                                     .tip_ms = h->a,
+                                    .held = (h->flags & WIRE_RUN_HELD) != 0,
                                     .cuts = (const uint64_t *)(const void *)cuts,
                                     .n_cuts = h->b,
                                     .ended = (h->flags & WIRE_RUN_ENDED) != 0,

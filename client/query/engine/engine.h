@@ -93,6 +93,7 @@ struct engine_input {
     /* Source shards: all records with an earlier arrival time have been passed, and no such record
      * will arrive. 0 if more records are waiting. */
     uint64_t tip_ms;
+    bool held; /* with tip_ms: a transaction hides the next record, so the shard is not idle */
     /* Source shards: rising offsets after which an earlier attempt ended a block. Blocks end there
      * again, so that each partition gets each record once, wherever the last worker stopped. */
     const uint64_t *cuts;

@@ -242,6 +242,7 @@ struct engine_task {
     char *stream;
     uint32_t origin;    /* source shards: as in block.h */
     int64_t sent_clock; /* source shards: the clock that all partitions have been sent */
+    bool sent_at_end;   /* block_source.at_end of the last blocks */
     size_t segment_max; /* source shards: records whose rows are expected to fit into a block */
     struct watermarks watermarks;
     struct statement_state *states; /* one per statement */

@@ -37,6 +37,7 @@ static void put_blocks(struct engine_task *t, size_t record, bool ended, bool at
                                   .first = t->o.first,
                                   .last = t->o.last};
     memcpy(source.stream, t->o.stream_id, sizeof source.stream);
+    t->sent_at_end = at_end;
     for (size_t i = 0; i < e->n_feeds; i++) {
         e->run.clocks[i] = task_has_feed(t, i) ? t->sent_clock : BLOCKS_NO_CLOCK;
     }
@@ -130,7 +131,7 @@ static bool run_segment(struct engine_task *t, const struct engine_input *in, si
         }
         return run_records(t, in, from, middle) && run_records(t, in, middle, until);
     }
-    bool at_end = until == in->n && in->tip_ms != 0;
+    bool at_end = until == in->n && in->tip_ms != 0 && !in->held;
     uint64_t clock_ms = in->records[until - 1].time_ms;
     if (at_end && !in->ended && engine_is_version_2(e) && !ends_in_duplicate(in)) {
         clock_ms = max_u64(clock_ms, in->tip_ms); /* saves a block for the clock */
@@ -162,7 +163,7 @@ static bool run_records(struct engine_task *t, const struct engine_input *in, si
 static bool clock_is_due(const struct engine_task *t, const struct engine_input *in, int64_t clock)
 {
     const struct engine *e = t->engine;
-    bool due = t->sent_clock == BLOCK_NEVER;
+    bool due = t->sent_clock == BLOCK_NEVER || (in->held && t->sent_at_end);
     for (size_t i = 0; i < e->n_feeds && !due && clock > t->sent_clock; i++) {
         const struct plan_statement *s = &e->plan->statements[e->feeds[i]->statement];
         bool ends_window = s->window == PLAN_HOP && !e->feeds[i]->plan->event_time &&
@@ -186,7 +187,7 @@ static void send_clock(struct engine_task *t, const struct engine_input *in)
         put_blocks(t, SIZE_MAX, true, in->tip_ms != 0);
     } else if (in->tip_ms != 0 && clock_is_due(t, in, to_us(in->tip_ms))) {
         t->sent_clock = to_us(in->tip_ms);
-        put_blocks(t, SIZE_MAX, false, true);
+        put_blocks(t, SIZE_MAX, false, !in->held);
     }
 }
 

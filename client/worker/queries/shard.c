@@ -425,6 +425,7 @@ static int process_batch(struct sluice_consumer_shard *s, const struct sluice_co
     struct query_input in = {.n = n,
                              .v = v,
                              .tip_ms = r->tip_ms,
+                             .held = r->held,
                              .wants_status = h->partition,
                              .gives_up = h->update.gives_up,
                              .give_up_offset = h->update.give_up_offset,
