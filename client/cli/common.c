@@ -297,6 +297,7 @@ static void end_known(const struct sluice_result *r, void *user)
         const Sluice__PositionReply *p = (const Sluice__PositionReply *)r->reply;
         e->shard->first_offset = p->first_offset;
         e->shard->end_offset = p->offset;
+        e->shard->unstable = p->unstable;
         e->shard->bytes_behind = p->bytes_behind;
     }
     if (--e->all->waiting == 0) {
@@ -311,7 +312,10 @@ static void on_compacted_start(const struct sluice_result *r, void *user)
     if (r->code == 0) {
         const Sluice__PositionReply *p = (const Sluice__PositionReply *)r->reply;
         e->shard->first_offset = p->offset;
-        e->shard->end_offset = max_u64(e->shard->end_offset, p->end_offset);
+        if (p->end_offset > e->shard->end_offset) {
+            e->shard->end_offset = p->end_offset;
+            e->shard->unstable = p->unstable;
+        }
         e->shard->absent = p->absent;
     }
     if (--e->all->waiting == 0) {
@@ -366,7 +370,7 @@ bool cli_records(const Sluice__StreamInfo *s, uint64_t *n)
         const Sluice__ShardInfo *sh = s->shards[i];
         uint64_t absent = sh->absent != CLI_NO_OFFSET ? sh->absent : 0;
         known = known && sh->end_offset != CLI_NO_OFFSET && sh->absent != CLI_NO_OFFSET;
-        *n += sh->end_offset - min_u64(sh->first_offset + absent, sh->end_offset);
+        *n += sh->unstable + sh->end_offset - min_u64(sh->first_offset + absent, sh->end_offset);
     }
     return known;
 }

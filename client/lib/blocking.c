@@ -3,6 +3,7 @@
 #include <stdlib.h>
 
 #include "client/lib/client_impl.h"
+#include "client/lib/held_shards.h"
 #include "storage/env_tls.h"
 #include "storage/env_uv.h"
 #include "storage/os/env_uv_threads.h"
@@ -441,13 +442,6 @@ int sluice_get(struct sluice *s, const char *stream, uint32_t shard,
     return code;
 }
 
-static int shard_by_number(const void *a, const void *b)
-{
-    uint32_t x = (*(Sluice__ShardInfo *const *)a)->shard,
-             y = (*(Sluice__ShardInfo *const *)b)->shard;
-    return x < y ? -1 : x > y;
-}
-
 struct each_of {
     bool (*each)(const struct sluice_records *batch, size_t i, void *user);
     void *user;
@@ -481,13 +475,15 @@ int sluice_get_stream(struct sluice *s, const char *stream, const struct sluice_
                  "the position applies to a single shard, but the stream has %zu shards", n);
         code = SLUICE_E_INVALID;
     }
-    if (n > 0) {
-        qsort(info->shards, n, sizeof(Sluice__ShardInfo *),
-              shard_by_number); /* a child's number is above its parents' */
-    }
     struct each_of e = {.each = each, .user = user};
     char warning[sizeof s->message] = "";
+    if (code == 0 && held_shards_find(s->client, s->env, (Sluice__StreamReply *)answer)) {
+        snprintf(warning, sizeof warning, HELD_SHARD_WARNING);
+    }
     for (size_t i = 0; i < n && code == 0 && !e.stopped; i++) {
+        if (info->shards[i]->unstable == HELD_BY_ANCESTOR) {
+            continue;
+        }
         code = sluice_get(s, stream, info->shards[i]->shard, from, each_record, &e);
         if (s->message[0] != '\0') {
             memcpy(warning, s->message, sizeof warning);

@@ -44,7 +44,7 @@ static const struct {
      offsetof(Sluice__JobState, records_skipped)},
     {"records_expired", "Records that expired before they were read.",
      offsetof(Sluice__JobState, records_expired)},
-    {"records_absent", "Records that compaction removed before they were read.",
+    {"records_absent", "Records that were aborted, or compacted before they were read.",
      offsetof(Sluice__JobState, records_absent)},
     {"retries", "Failed calls to destinations and functions that were retried.",
      offsetof(Sluice__JobState, retries)},

@@ -24,7 +24,8 @@ struct lag_query {
     uint64_t group, offset, time_ms;
     int kind;
     bool known;
-    uint64_t run; /* of the application, when the query started */
+    bool provisional; /* a search by time has stopped at an open transaction */
+    uint64_t run;     /* of the application, when the query started */
     uint64_t readable_offset, records, millis;
 };
 
@@ -44,7 +45,7 @@ static void on_query_done(struct lane *l, void *arg)
             lease->records_behind = q->records;
             lease->millis_behind = q->millis;
         }
-        if (lease != NULL && q->known && q->run == a->leases->run) {
+        if (lease != NULL && q->known && !q->provisional && q->run == a->leases->run) {
             lease_set_readable_offset(a->leases, lease, q->readable_offset, shard_time(s));
         }
         a->lag_pending--;
@@ -99,7 +100,7 @@ static void query_local_replica(struct lane *l, void *arg)
             return;
         }
         q->readable_offset = offset;
-        q->records = s->state.next - offset;
+        q->records = shard_stable_offset(s) - min_u64(offset, shard_stable_offset(s));
         q->millis = shard_millis_behind(s, offset);
     }
     lane_run(q->from, on_query_done, q);
@@ -111,10 +112,12 @@ static void on_position_reply(const struct front_shard_result *r, void *arg)
 {
     struct lag_query *q = arg;
     const Sluice__PositionReply *m = (const Sluice__PositionReply *)r->reply;
-    q->known = m != NULL && m->end_offset >= m->offset + m->absent;
+    q->known = m != NULL && m->end_offset + m->unstable >= m->offset + m->absent;
     if (q->known) {
         q->readable_offset = m->offset;
-        q->records = m->end_offset - m->offset - m->absent;
+        q->records = m->end_offset - min_u64(m->offset + m->absent, m->end_offset);
+        q->provisional = q->kind == SLUICE__POSITION__KIND__AT_TIME && m->unstable > 0 &&
+                         m->offset == m->end_offset;
         q->millis = m->millis_behind;
     }
     front_shard_call_free(r->call);

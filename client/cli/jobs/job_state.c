@@ -166,7 +166,7 @@ void cli_job_print_lag(const struct cli_job_state *s)
                (unsigned long long)s->sum.records_expired);
     }
     if (s->sum.records_absent > 0) {
-        printf("absent      %" PRIu64 " records, removed by compaction before they were read\n",
+        printf("absent      %" PRIu64 " records, aborted, or compacted before they were read\n",
                s->sum.records_absent);
     }
     if (s->status.lag_known) {

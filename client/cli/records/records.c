@@ -7,6 +7,7 @@
 #include <signal.h>
 #include <stdlib.h>
 
+#include "client/lib/held_shards.h"
 #include "proto/compaction.h"
 #include "client/common/moment.h"
 #include "proto/jobs/option.h"
@@ -175,7 +176,7 @@ static struct records_shard *add_shard(struct records *g, uint32_t shard)
 static void know_shard(struct records_shard *s, const Sluice__ShardInfo *info)
 {
     s->known = true;
-    s->open = info->open;
+    s->open = info->open || info->unstable > 0;
     s->n_parents = (uint32_t)(info->n_parents < 2 ? info->n_parents : 2);
     for (uint32_t i = 0; i < s->n_parents; i++) {
         s->parents[i] = info->parents[i];
@@ -405,7 +406,8 @@ static int take_shards(struct records *g, const Sluice__StreamInfo *info)
             q.shard);
     }
     for (size_t i = 0; i < info->n_shards; i++) {
-        if (g->whole || info->shards[i]->shard == g->only) {
+        if (g->whole ? info->shards[i]->unstable != HELD_BY_ANCESTOR
+                     : info->shards[i]->shard == g->only) {
             struct records_shard *s = add_shard(g, info->shards[i]->shard);
             know_shard(s, info->shards[i]);
             s->latest = g->from.kind == SLUICE_LATEST ? info->shards[i]->end_offset : CLI_NO_OFFSET;
@@ -502,6 +504,9 @@ int records_run(struct records *g)
         cli_ask_ends(g->cli, reply->stream);
     } else if (compaction_hides_records(reply)) {
         warn_of_omission(g, COMPACTED_HIDDEN_WARNING);
+    }
+    if (!g->follow && held_shards_find(g->cli->client, g->cli->env, reply) && g->whole) {
+        warn_of_omission(g, HELD_SHARD_WARNING);
     }
     g->kafka = kafka_offsets_open_stream(g->cli, reply->stream, g->out.json);
     records_out_open(&g->out, g->out.json);

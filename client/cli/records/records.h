@@ -20,7 +20,7 @@ struct records_shard {
     unsigned source;
     bool started, ended, paused;
     bool known;    /* the map told what follows; of a child that its parent named, it has yet to */
-    bool open;     /* when it was first heard of */
+    bool open;     /* or held by a transaction, when it was first seen */
     bool brought;  /* records */
     uint64_t latest; /* where it ended when the command began, if that is asked for and known; else CLI_NO_OFFSET */
     bool behind;   /* it was read from its beginning: so are its children, though it may have been closed and empty when it was first heard of */

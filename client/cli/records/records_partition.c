@@ -1,6 +1,7 @@
 /* The options --partition and --offset. A Kafka partition is a chain of shards with rising numbers,
  * which need not be parent and child, so they are read one after the other. */
 #include "client/cli/records/records.h"
+#include "client/lib/held_shards.h"
 
 #include <inttypes.h>
 #include <string.h>
@@ -64,6 +65,11 @@ static int resolve_position(struct records *g, uint32_t shard, Sluice__Position_
     int status = cli_request(g->cli, FRAME_POSITION, &m.base, &o, &reply);
     if (status == CLI_DONE) {
         *out = reply->offset;
+        /* Offsets that a transaction holds back exist too. */
+        if (*out >= reply->end_offset && reply->unstable > 0) {
+            uint64_t end = reply->end_offset + reply->unstable;
+            *out = kind == SLUICE__POSITION__KIND__LATEST ? end : max_u64(*out, offset);
+        }
         cli_free(reply);
     }
     return status;
@@ -115,6 +121,9 @@ static int read_chain(struct records *g, const Sluice__StreamInfo *s,
     int status = CLI_DONE;
     for (; shard != NULL && status == CLI_DONE && !records_limit_reached(g);
          shard = find_successor(g, s, shard)) {
+        if (shard->unstable == HELD_BY_ANCESTOR) {
+            break;
+        }
         g->only = shard->shard;
         *lowest = (uint64_t)shard->shard + 1;
         status = records_read(g, s);
@@ -168,7 +177,8 @@ int records_read_partition(struct records *g, const Sluice__StreamInfo *s)
         return cli_error("partition %u of stream '%s' is idle and has no records", g->partition,
                          s->name);
     }
-    while (shard != NULL && g->from.kind == SLUICE_LATEST && find_successor(g, s, shard) != NULL) {
+    while (shard != NULL && g->from.kind == SLUICE_LATEST && shard->unstable == 0 &&
+           find_successor(g, s, shard) != NULL) {
         shard = find_successor(g, s, shard);
     }
     uint64_t lowest = 0;

@@ -44,7 +44,7 @@ static uint64_t find_partition_end(const Sluice__StreamInfo *s, uint32_t partiti
         last = s->shards[i]->partition == partition ? s->shards[i] : last;
     }
     bool known = last != NULL && last->has_base && last->end_offset != CLI_NO_OFFSET;
-    return known ? last->base_offset + last->end_offset : CLI_NO_OFFSET;
+    return known ? last->base_offset + last->end_offset + last->unstable : CLI_NO_OFFSET;
 }
 
 static int check_offset(const Sluice__StreamInfo *s, const Sluice__Position *p)

@@ -31,6 +31,8 @@ static void on_oldest_batch(struct sluice_fetched *f, void *user)
     if (b->code != 0) {
         bool has_message = f->code != 0 && f->message[0] != '\0';
         err_set(b->err, "%s", has_message ? f->message : sluice_error_text(b->code));
+    } else if (f->len == 0 && f->unstable > 0) {
+        b->code = err_code(SLUICE_E_BUSY, b->err, "an open transaction hides the oldest record");
     }
     b->done = true;
     env_stop(b->env);
@@ -57,7 +59,8 @@ static bool find_log_start(struct cli *c, const Sluice__StreamInfo *s, uint32_t 
 /* Returns true if a shard has a batch of another settings version. Fills `err` on failure. */
 static bool has_outdated_batch(struct cli *c, const Sluice__StreamInfo *s, char err[ERR_MAX])
 {
-    struct sluice_fetch_options o = {.from_horizon = true, .max_records = 1};
+    struct sluice_fetch_options o = {
+        .from_horizon = true, .max_records = 1, .accepts = BATCH_ACCEPTS_SPARSE};
     for (size_t i = 0; i < s->n_shards; i++) {
         if (s->topic != NULL && !find_log_start(c, s, s->shards[i]->shard, &o.offset, err)) {
             return true;

@@ -100,6 +100,7 @@ static uint64_t count_received(const Sluice__StreamInfo *s)
     uint64_t n = 0;
     for (size_t i = 0; i < s->n_shards; i++) {
         n += s->shards[i]->end_offset != CLI_NO_OFFSET ? s->shards[i]->end_offset : 0;
+        n += s->shards[i]->unstable;
     }
     return n;
 }

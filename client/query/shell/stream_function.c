@@ -208,8 +208,8 @@ static bool next_shard(struct stream_scan_local *o, struct stream_scan_global *a
 {
     const struct stream_table *t = o->bind_data->table;
     size_t i = atomic_fetch_add(&all->next, 1);
-    while (i < t->n_shards && t->range.shard != UINT32_MAX &&
-           t->range.shard != t->shards[i].shard) {
+    while (i < t->n_shards && (t->shards[i].is_omitted || (t->range.shard != UINT32_MAX &&
+                                                           t->range.shard != t->shards[i].shard))) {
         i = atomic_fetch_add(&all->next, 1);
     }
     if (i >= t->n_shards) {

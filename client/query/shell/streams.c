@@ -6,6 +6,7 @@
 #include <string.h>
 #include <strings.h>
 
+#include "client/lib/held_shards.h"
 #include "client/query/shell/columns.h"
 #include "client/query/shell/scan.h"
 #include "client/query/shell/stream_decoding.h"
@@ -202,9 +203,13 @@ static int refresh_stream_info(struct streams *s, struct sluice *handle, struct 
     }
     Sluice__StreamInfo *info = ((Sluice__StreamReply *)reply)->stream;
     struct stream_shard *now = xcalloc(info->n_shards + 1, sizeof *now);
+    t->is_held =
+        held_shards_find(sluice_handle(handle), sluice_env(handle), (Sluice__StreamReply *)reply);
     for (size_t i = 0; i < info->n_shards; i++) {
-        now[i] =
-            (struct stream_shard){.shard = info->shards[i]->shard, .open = info->shards[i]->open};
+        const Sluice__ShardInfo *shard = info->shards[i];
+        now[i] = (struct stream_shard){.shard = shard->shard,
+                                       .open = shard->open || shard->unstable > 0,
+                                       .is_omitted = shard->unstable == HELD_BY_ANCESTOR};
         for (size_t k = 0; k < t->n_shards; k++) {
             now[i].next = t->shards[k].shard == now[i].shard ? t->shards[k].next : now[i].next;
         }
@@ -473,6 +478,10 @@ void streams_get_mismatch(const struct streams *s, char err[ERR_MAX])
         if (t->used && t->omitted[0] != '\0') {
             err_append(err, "%sstream %s is compacted: %s", err[0] != '\0' ? "\n" : "", t->name,
                        t->omitted);
+        }
+        if (t->used && t->is_held) {
+            err_append(err, "%sstream %s: " HELD_SHARD_WARNING, err[0] != '\0' ? "\n" : "",
+                       t->name);
         }
         if (t->used && t->misfit[0] != '\0') {
             err_append(err, "%sstream %s has %s", err[0] != '\0' ? "\n" : "", t->name, t->misfit);

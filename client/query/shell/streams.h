@@ -41,11 +41,13 @@ struct stream_table {
     bool has_other_members;
     struct fields other_fields;
     bool has_gaps;             /* compaction leaves absent offsets */
+    bool is_held;              /* some shards are omitted */
     char omitted[ERR_MAX];     /* the last statement's warning of compacted records; "" if none */
     bool sampled, has_records; /* the newest records have been sampled; the sample was not empty */
     struct stream_shard {
         uint32_t shard;
-        bool open;
+        bool open;       /* or held by a transaction (held_shards.h) */
+        bool is_omitted; /* an ancestor is held */
         /* offset after the last record of a completed statement; 0 if there was none */
         uint64_t next;
         /* offset that the running statement reached; streams_commit() moves it to `next` */

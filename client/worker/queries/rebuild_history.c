@@ -22,10 +22,12 @@ struct history_shard {
     uint32_t number;
     /* The query has passed the records before this position, and those before stream->until_ms. */
     struct sluice_consumer_position until;
-    uint64_t offset;   /* of the next record */
-    uint64_t next_ms;  /* its time; if there is none yet, a time that it will not precede */
-    bool has_next;     /* the next record is one to replay */
-    bool is_exhausted; /* the shard is closed and has no next record */
+    uint64_t log_start; /* earlier offsets may have been compacted */
+    uint64_t offset;    /* of the next record */
+    uint64_t next_ms;   /* its time; if there is none yet, a time that it will not precede */
+    bool has_next;      /* the next record is one to replay */
+    bool is_exhausted;  /* the shard is closed and has no next record */
+    bool is_held;       /* an open transaction hides the next record */
     bool is_open, is_done, has_ended;
     struct query_task task;
 };
@@ -100,6 +102,9 @@ static void advance_shard(struct query_history *h, struct history_shard *s, uint
     uint64_t missing = passed - min_u64(found, passed);
     if (stream->from_oldest) { /* compaction leaves a changelog's table complete */
         missing = compaction_never_expires(stream->description) ? 0 : min_u64(missing, expired);
+    } else if (!compaction_leaves_gaps(stream->description)) { /* aborted records are no loss */
+        uint64_t compacted = s->log_start - min_u64(s->offset, s->log_start);
+        missing = min_u64(missing, max_u64(expired, compacted));
     }
     stream->missing += missing;
     s->offset = offset;
@@ -120,6 +125,7 @@ static bool peek_shard(struct query_history *h, struct history_shard *s)
         advance_shard(h, s, r.n > 0 ? r.v[0].offset : max_u64(r.until, s->offset), 0, expired);
         s->has_next = r.n > 0 && s->stream->is_replayed && is_passed(s, &r.v[0]);
         s->is_exhausted = r.n == 0 && f.closed;
+        s->is_held = r.n == 0 && f.unstable > 0;
         s->next_ms = r.n > 0 ? r.v[0].time_ms : s->is_exhausted ? s->info->ended_ms : f.tip_ms;
         found = r.n > 0 || f.closed || (f.next_offset >= f.end_offset && f.tip_ms != 0);
         has_expired |= expired > 0;
@@ -223,7 +229,7 @@ static void apply_checkpoint(void *user, const Sluice__ApplicationInfo *info,
     }
 }
 
-/* Sets stream->until_ms to a time before which all of its records have arrived. */
+/* Sets stream->until_ms to a time before which all of its records can be read. */
 static bool find_present(struct query_history *h, struct history_stream *stream)
 {
     struct history_stream unread = {.name = stream->name, .description = stream->description};
@@ -231,14 +237,14 @@ static bool find_present(struct query_history *h, struct history_stream *stream)
     bool ok = true;
     for (size_t i = 0; i < stream->n && ok; i++) {
         struct history_shard end = {.stream = &unread, .info = stream->shards[i].info};
-        Sluice__PositionReply *r = end.info->open ? find_position(h, &end, UINT64_MAX) : NULL;
-        ok = r != NULL || !end.info->open;
-        if (r != NULL) {
+        Sluice__PositionReply *r = find_position(h, &end, UINT64_MAX);
+        ok = r != NULL;
+        if (ok && (end.info->open || r->unstable > 0)) {
             end.offset = r->end_offset;
-            sluice__position_reply__free_unpacked(r, NULL);
             ok = peek_shard(h, &end);
             present_ms = min_u64(present_ms, end.is_exhausted ? 0 : end.next_ms);
         }
+        sluice__position_reply__free_unpacked(r, NULL);
     }
     stream->until_ms = present_ms;
     return ok && ((present_ms != 0 && present_ms != UINT64_MAX) ||
@@ -255,7 +261,12 @@ static bool find_range(struct query_history *h, struct history_shard *s)
         return true;
     }
     uint64_t start_ms = stream->from_oldest ? 0 : h->start_ms;
-    Sluice__PositionReply *r = find_position(h, s, start_ms != 0 ? start_ms : UINT64_MAX);
+    Sluice__PositionReply *r = find_position(h, s, UINT64_MAX);
+    s->log_start = r != NULL ? r->first_offset : 0;
+    if (r != NULL && start_ms != 0) {
+        sluice__position_reply__free_unpacked(r, NULL);
+        r = find_position(h, s, start_ms);
+    }
     if (r == NULL) {
         return false;
     }
@@ -378,6 +389,7 @@ static bool run_shard(struct query_history *h, struct history_shard *s, struct q
         return err_fail(b->err, "stream '%.128s' is being resharded", s->stream->name);
     }
     in.tip_ms = s->is_exhausted ? 0 : s->next_ms;
+    in.held = s->is_held;
     in.ended = s->has_ended;
     in.closed_ms = s->has_ended ? s->info->ended_ms : 0;
     bool ok = run_decoded(b, s, &in);
