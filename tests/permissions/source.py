@@ -141,11 +141,11 @@ def kafka_field(row: str) -> KafkaField:
 
 def kafka_structs() -> dict[str, KafkaStruct]:
     text, structs = read("server/kafka/protocol/messages.c"), {}
-    for tag, flexible, rows in find_all(
-        r"DEFINE\((\w+), (\d+),(.*?)#undef", text, "Kafka's tables"
+    for tag, flexible, n_tagged, rows in find_all(
+        r"DEFINE\w*\((\w+), (\d+),(?: (\d+),)?(.*?)#undef", text, "Kafka's tables"
     ):
-        fields = map(kafka_field, re.findall(r"\{offsetof\(S, (.*)\}", rows))
-        structs[tag] = KafkaStruct(int(flexible), list(fields))
+        fields = list(map(kafka_field, re.findall(r"\{offsetof\(S, (.*)\}", rows)))
+        structs[tag] = KafkaStruct(int(flexible), fields[: len(fields) - int(n_tagged or 0)])
     return structs
 
 
