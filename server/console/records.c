@@ -418,10 +418,10 @@ static void on_end_offset(const struct sluice_result *r, void *user)
     struct shard_scan *s = user;
     struct console_call *k = s->scan->call;
     const Sluice__PositionReply *m = (const Sluice__PositionReply *)r->reply;
-    if (r->code == 0 && !s->begun && s->offset > m->end_offset) {
+    if (r->code == 0 && !s->begun && s->offset > m->end_offset + m->unstable) {
         char err[ERR_MAX];
         err_set(err, "shard %u ends at offset %" PRIu64 ": there is no offset %" PRIu64 " yet",
-                s->shard, m->end_offset, s->offset);
+                s->shard, m->end_offset + m->unstable, s->offset);
         console_fail(k, SLUICE_E_INVALID, err, NULL);
     }
     console_release(k);

@@ -21,6 +21,7 @@ void request_fetch(struct request *r, const struct frame *f)
     r->shard = m->shard;
     r->accepts = m->accepts;
     r->log_only = m->log_only;
+    r->uncommitted = m->uncommitted;
     struct fetch *fetch = &r->u.fetch; /* it is large, and already zeroed */
     fetch->offset = m->offset;
     fetch->previous_ms = m->previous_ms;
@@ -35,5 +36,10 @@ void request_fetch(struct request *r, const struct frame *f)
     fetch->from_horizon = m->from_horizon;
     fetch->other_zone = r->conn != NULL && r->conn->other_zone;
     unpack_buffer_end(&buffer, m);
+    if (r->uncommitted && !r->from_front && !caller_may_all(r->caller)) {
+        request_error(r, SLUICE_E_DENIED, "only Kafka consumers can read uncommitted records", 0,
+                      0);
+        return;
+    }
     request_to_shard(r, shard_fetch);
 }

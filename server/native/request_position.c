@@ -20,6 +20,8 @@ void request_position(struct request *r, const struct frame *f)
     r->shard = m->shard;
     r->accepts = m->accepts;
     r->log_only = m->log_only;
+    r->uncommitted = m->uncommitted;
+    r->with_transactions = m->with_transactions;
     r->u.position.kind = (int)m->kind;
     r->u.position.shared = m->shared;
     r->u.position.time_ms = m->time_ms;

@@ -10,6 +10,7 @@
 #include "proto/batch_layout.h"
 #include "server/lane/lane_pools.h"
 #include "server/shard/shard.h"
+#include "server/shard/shard_committed.h"
 #include "server/shard/shard_convert.h"
 #include "server/shard/shard_losses.h"
 #include "server/tiering/shard/tier_damage.h"
@@ -438,8 +439,16 @@ static void read_finished(struct shard_batches_read *read)
     if (r->status == 0 && r->n == 0) {
         r->status = -EIO;
     }
-    enum shard_convert_plan plan =
-        r->status == 0 ? shard_convert_plan(read) : SHARD_CONVERT_NOTHING;
+    const struct shard_state *state = &read->owner->shard->state;
+    if ((state->transactions != NULL || r->offset < state->first) && r->status == 0 &&
+        !read->owner->uncommitted) {
+        shard_committed_filter(read);
+    }
+    if (r->status != 0 || read->code != 0) {
+        read_over(read);
+        return;
+    }
+    enum shard_convert_plan plan = shard_convert_plan(read);
     if (plan == SHARD_CONVERT_NEEDS_MORE) {
         read_again(read->owner);
         return;
@@ -448,7 +457,7 @@ static void read_finished(struct shard_batches_read *read)
     uint64_t bytes = 0;
     read->opened_to = r->next_offset;
     read->all_sealed = true;
-    for (unsigned i = 0; r->status == 0 && i < r->n; i++) {
+    for (unsigned i = 0; i < r->n; i++) {
         read->iov[i] = (struct iovec){ .iov_base = (void *)(uintptr_t)r->reads[i].data, .iov_len = r->reads[i].place.len };
         bytes += r->reads[i].place.len;
         read->opened_to -= r->counts[i];
@@ -540,6 +549,10 @@ enum shard_batches_begun shard_batches_read(struct shard_batches *b, uint64_t co
     uint32_t least = 0;
     uint64_t backlog = UINT64_MAX;
     struct tier_object *stored = NULL;
+    uint64_t wanted_limit = limit;
+    if (s->state.transactions != NULL && !b->uncommitted) {
+        limit = shard_committed_extend_limit(s, offset, limit);
+    }
     if (offset >= s->state.first && offset < s->state.manifest.released) {
         enum tier_status status = find_released(b, offset, &stored, &least);
         if (status != TIER_READY) {
@@ -575,7 +588,8 @@ enum shard_batches_begun shard_batches_read(struct shard_batches *b, uint64_t co
     read->n = read->n_opened = 0;
     read->bytes = read->stripped = 0;
     read->partial = read->shared = false;
-    read->opened = NULL;
+    read->opened = read->gaps = NULL;
+    read->wanted_limit = wanted_limit;
     read->code = 0;
     read->why = NULL;
     read->read.offset = offset;
@@ -648,6 +662,7 @@ void shard_batches_end(struct shard_batches *b)
             shared_batch_release(container_of(read->iov[i].iov_base, struct shared_batch, data));
         }
         free(read->opened);
+        free(read->gaps);
         free(read);
     }
     tier_waiter_cancel(&b->store);

@@ -13,6 +13,7 @@
 #include "proto/base.h"
 #include "proto/zone.h"
 #include "raft/group_stall.h"
+#include "server/shard/shard_committed.h"
 #include "server/shard/shard_compacted.h"
 #include "server/shard/shard_quota.h"
 #include "server/tiering/shard/tier_guard.h"
@@ -94,25 +95,34 @@ static bool start_waiting(struct shard *s, struct request *r)
 uint64_t shard_millis_behind(const struct shard *s, uint64_t offset)
 {
     uint64_t now = env_wall_ms(s->lane->env), earliest, latest;
+    if (offset >= shard_stable_offset(s)) {
+        return 0;
+    }
     bool found = offset >= s->state.first && offset < s->state.manifest.released;
     if (found) {
         earliest = tier_estimate_time(s, offset);
     } else {
-        found = offset < s->state.next && batch_log_time(s->batches, offset, &earliest, &latest);
+        found = batch_log_time(s->batches, offset, &earliest, &latest);
     }
     return found && earliest < now ? now - earliest : 0;
 }
 
-static void fill_reply(struct shard *s, Sluice__FetchReply *reply, uint64_t next_offset)
+static void fill_reply(struct shard *s, const struct request *r, Sluice__FetchReply *reply,
+                       uint64_t next_offset)
 {
     reply->next_offset = next_offset;
     reply->previous_ms = shard_previous_ms(s, next_offset);
     reply->first_offset = shard_first_readable(s);
     reply->end_offset = s->state.next;
     reply->log_time_ms = s->state.time_ms;
+    if (s->state.transactions != NULL) {
+        reply->end_offset = shard_visible_end(s, r->uncommitted);
+        reply->unstable = shard_count_unstable(s);
+        reply->log_time_ms = shard_stable_time_ms(s);
+    }
     reply->shard_created_s = s->state.identity.created_s;
     reply->millis_behind = shard_millis_behind(s, next_offset);
-    if (shard_shows_closed(s) && next_offset >= s->state.next) {
+    if (shard_end_is_final(s, r->uncommitted) && next_offset >= s->state.next) {
         reply->closed = true;
         reply->children = s->state.children;
         reply->n_children = s->state.n_children;
@@ -124,7 +134,7 @@ static void answer_empty(struct shard *s, struct request *r)
     end_timer(r);
     metrics_observe(&s->lane->metrics.fetch_latency, env_now_ns(s->lane->env) - r->arrived_ns);
     Sluice__FetchReply reply = SLUICE__FETCH_REPLY__INIT;
-    fill_reply(s, &reply, r->u.fetch.offset);
+    fill_reply(s, r, &reply, r->u.fetch.offset);
     reply.tip_ms = r->u.fetch.tip_ms;
     request_answer(r, FRAME_FETCH_REPLY, &reply);
 }
@@ -132,6 +142,9 @@ static void answer_empty(struct shard *s, struct request *r)
 /* As of now, if this node leads, which a quorum is about to confirm. The next leader's clock may be a little behind this one's. */
 static uint64_t tip(struct shard *s)
 {
+    if (shard_count_unstable(s) > 0) {
+        return shard_stable_time_ms(s);
+    }
     uint64_t now = s->next_in_flight == s->state.next ? shard_time(s) : 0;
     return max_u64(now > TIP_SLACK_MS ? now - TIP_SLACK_MS : 0, s->state.time_ms);
 }
@@ -177,7 +190,8 @@ static uint64_t wanted_bytes(const struct fetch *f) { return min_u64(f->max_byte
 /* The offset at which an answer that begins at `offset` has to end at the latest. */
 static uint64_t limit_from(const struct shard *s, const struct fetch *f, uint64_t offset)
 {
-    return f->max_records != 0 ? min_u64(s->state.next, offset + f->max_records) : s->state.next;
+    uint64_t end = shard_visible_end(s, f->batches.uncommitted);
+    return f->max_records != 0 ? min_u64(end, offset + f->max_records) : end;
 }
 
 static void read_failed(struct shard *s, struct request *r, int code, const char *why)
@@ -213,7 +227,9 @@ static void read_done(struct shard_batches *b)
         return;
     }
     const struct shard_batches_read *read = b->read;
-    uint64_t records = read->from_copy ? read->records : read->read.next_offset - r->u.fetch.offset;
+    uint64_t aborted = shard_count_aborted(read);
+    uint64_t records =
+        read->from_copy ? read->records : read->read.next_offset - r->u.fetch.offset - aborted;
     struct lane_metrics *m = &s->lane->metrics;
     shard_used_read(s, &s->usage, 0, b, r->u.fetch.offset);
     if (r->u.fetch.shared) {
@@ -230,13 +246,14 @@ static void read_done(struct shard_batches *b)
     metrics_observe(&m->fetch_latency, env_now_ns(s->lane->env) - r->arrived_ns);
     end_timer(r);
     Sluice__FetchReply reply = SLUICE__FETCH_REPLY__INIT;
-    fill_reply(s, &reply, read->read.next_offset);
+    fill_reply(s, r, &reply, read->read.next_offset);
+    reply.aborted = aborted;
     /* A reader skips what precedes first_offset, so a trim during the read must not raise it. */
     reply.first_offset =
         read->from_copy ? read->horizon : min_u64(reply.first_offset, r->u.fetch.offset);
     if (read->from_copy) {
         reply.millis_behind = shard_compacted_millis_behind(s, reply.next_offset, read->arrival_ms);
-    } else if (reply.next_offset < s->state.next) {
+    } else if (reply.next_offset < reply.end_offset) {
         uint64_t bytes = min_u64(wanted_bytes(&r->u.fetch), b->window);
         reply.following_offset = batch_log_reach(s->batches, reply.next_offset, bytes, limit_from(s, &r->u.fetch, reply.next_offset));
     }
@@ -301,7 +318,7 @@ static bool check_follower(struct shard *s, struct request *r)
 {
     struct fetch *f = &r->u.fetch;
     bool lags = shard_lags_leader(s);
-    if (!lags && s->state.next >= max_u64(f->offset, f->min_end)) {
+    if (!lags && s->state.next >= f->offset && shard_visible_end(s, r->uncommitted) >= f->min_end) {
         return true;
     }
     uint64_t waited_ms = (env_now_ns(s->lane->env) - r->arrived_ns) / 1000000;
@@ -337,7 +354,8 @@ static void step(struct shard *s, struct request *r, bool may_wait)
         fail(s, r, SLUICE_E_AHEAD, NULL, leader_node(s));
         return;
     }
-    struct traffic_user *user = f->offset < s->state.next ? shard_quota_user(s, r) : NULL;
+    uint64_t end = shard_visible_end(s, r->uncommitted);
+    struct traffic_user *user = f->offset < end ? shard_quota_user(s, r) : NULL;
     if (user != NULL) {
         f->max_bytes = (uint32_t)traffic_limit_read(user, wanted_bytes(f));
         if (shard_quota_refuses(user, r)) {
@@ -357,18 +375,18 @@ static void step(struct shard *s, struct request *r, bool may_wait)
         fail_expired(s, r, first);
         return;
     }
-    if (f->offset < s->state.next) {
+    if (f->offset < end) {
         start_read(s, r);
         return;
     }
-    bool at_closed_end = shard_shows_closed(s) && f->offset == s->state.next;
+    bool at_closed_end = shard_end_is_final(s, r->uncommitted) && f->offset == s->state.next;
     if (may_wait && f->wait_ms > 0 && !at_closed_end) {
         if (!start_waiting(s, r)) {
             fail(s, r, SLUICE_E_MEMORY, NULL, 0);
         }
         return;
     }
-    if (f->offset == s->state.next) {
+    if (f->offset <= s->state.next) {
         answer_empty(s, r);
     } else if ((s->lane->node->settings.test_disable_server & SERVER_RULE_F28) != 0) {
         fail_expired(s, r, first);
@@ -398,6 +416,7 @@ void shard_fetch(struct shard *s, struct request *r)
     r->u.fetch.batches = (struct shard_batches){ .shard = s, .room = room, .refused = refused, .done = read_done };
     r->u.fetch.batches.strip_extras = r->strip_extras;
     r->u.fetch.batches.accepts = r->accepts;
+    r->u.fetch.batches.uncommitted = r->uncommitted;
     r->u.fetch.batches.remote = r->sender == NULL;
     r->u.fetch.batches.caller = r->caller;
     r->u.fetch.batches.keeps_size = r->u.fetch.shared && !r->from_front; /* GetRecords continues */
@@ -436,7 +455,8 @@ void shard_fetch_wake(struct shard *s)
     /* Only those whose record is there; others go on waiting. A waiter that is answered leaves the list, so the next one is taken first. */
     struct request *r, *next;
     LIST_FOREACH_SAFE (r, &s->waiters, u.fetch.waiters, next) {
-        if (r->u.fetch.offset < s->state.next || (shard_shows_closed(s) && r->u.fetch.offset == s->state.next)) {
+        uint64_t offset = r->u.fetch.offset, end = shard_visible_end(s, r->uncommitted);
+        if (offset < end || (offset == end && shard_end_is_final(s, r->uncommitted))) {
             stop_waiting(s, r);
             step(s, r, true);
         }

@@ -16,6 +16,7 @@
 
 #include "proto/base.h"
 #include "server/lane/intake.h"
+#include "server/shard/shard_committed.h"
 #include "server/shard/shard_compacted.h"
 #include "server/shard/shard_quota.h"
 #include "server/shard/shard_settings.h"
@@ -124,11 +125,12 @@ static void fill(const struct subscription *u, Sluice__Push *m)
     struct shard *s = u->shard;
     m->next_offset = u->offset;
     m->previous_ms = shard_previous_ms(s, u->offset);
-    m->end_offset = s->state.next;
+    m->end_offset = shard_visible_end(s, false);
     m->millis_behind = u->arrival_ms != 0
                            ? shard_compacted_millis_behind(s, u->offset, u->arrival_ms)
                            : shard_millis_behind(s, u->offset);
-    if (u->end == 0 && shard_shows_closed(s) && u->offset >= s->state.next && !u->is_claim) {
+    if (u->end == 0 && shard_end_is_final(s, false) && u->offset >= s->state.next &&
+        !u->is_claim) {
         m->closed = true;
         m->children = s->state.children;
         m->n_children = s->state.n_children;
@@ -181,6 +183,7 @@ static void read_done(struct shard_batches *b)
     const struct shard_batches_read *read = b->read;
     uint64_t now = env_now_ms(s->lane->env);
     uint64_t records = read->from_copy ? read->records : read->read.next_offset - u->offset;
+    records -= shard_count_aborted(read);
     u->arrival_ms = read->from_copy ? read->arrival_ms : 0;
     u->credit -= (int64_t)read->bytes;
     shard_used_read(s, &u->place->usage, u->consumer, b, u->offset);
@@ -220,10 +223,10 @@ static void read_more(struct subscription *u, bool compacted)
     struct shard *s = u->shard;
     uint64_t want = min_u64((uint64_t)u->credit, shard_limited(s) ? SHARD_PUSH_LIMITED_BYTES : SHARD_PUSH_BYTES);
     want = traffic_limit_read(shard_quota_user(s, u->request), want);
-    uint64_t connection = u->request->conn_id;
+    uint64_t connection = u->request->conn_id, limit = shard_visible_end(s, false);
     struct shard_batches *b = &u->batches;
     switch (compacted ? shard_compacted_read(b, connection, u->offset, want, 0)
-                      : shard_batches_read(b, connection, u->offset, want, s->state.next)) {
+                      : shard_batches_read(b, connection, u->offset, want, limit)) {
     case SHARD_BATCHES_NO_MEMORY: end(u, SLUICE_E_MEMORY, NULL); break;
     case SHARD_BATCHES_WAITS: step(u); break; /* heartbeats meanwhile */
     case SHARD_BATCHES_READS: break;
@@ -281,11 +284,11 @@ static void step(struct subscription *u)
             end(u, SLUICE_E_EXPIRED, NULL);
             return;
         }
-        if (shard_shows_closed(s) && u->offset >= s->state.next) {
+        if (shard_end_is_final(s, false) && u->offset >= s->state.next) {
             send_empty(u);
             return;
         }
-        if (u->offset < s->state.next && u->credit > 0) {
+        if (u->offset < shard_visible_end(s, false) && u->credit > 0) {
             uint64_t rate_ms = shard_limited(s) ? quota_wait_ms(&u->place->bytes, 1, now) : 0;
             if (rate_ms == 0) {
                 rate_ms = wait_for_quota(u, now);
@@ -418,7 +421,7 @@ static void begin(struct shard *s, struct request *r)
     u->away = true;
     Sluice__SubscribeReply reply = SLUICE__SUBSCRIBE_REPLY__INIT;
     reply.first_offset = min_u64(shard_first_readable(s), u->offset);
-    reply.end_offset = s->state.next;
+    reply.end_offset = shard_visible_end(s, false);
     reply.shard_created_s = s->state.identity.created_s;
     request_answer(r, FRAME_SUBSCRIBE_REPLY, &reply);
 }

@@ -5,6 +5,7 @@
 
 #include "proto/base.h"
 #include "proto/seqno.h"
+#include "server/shard/shard_committed.h"
 #include "server/shard/shard_compacted.h"
 #include "server/tiering/shard/tier_guard.h"
 #include "sluice.pb-c.h"
@@ -110,9 +111,10 @@ void shard_send_position(struct shard *s, struct request *r,
     reply.absent = p->absent;
     reply.orphaned = p->orphaned;
     reply.reads_copy = true;
-    reply.end_offset = s->state.next;
+    reply.end_offset = shard_visible_end(s, r->uncommitted);
+    reply.unstable = shard_count_unstable(s);
     reply.timestamp_ms = r->u.position.found_ms;
-    reply.closed = shard_shows_closed(s);
+    reply.closed = shard_end_is_final(s, r->uncommitted);
     reply.highest_ms =
         s->state.highest_ms != 0 ? s->state.highest_ms : shard_previous_ms(s, s->state.next);
     reply.settings_version = s->state.settings.version;
@@ -125,7 +127,11 @@ void shard_send_position(struct shard *s, struct request *r,
     uint64_t subscribed[CONSUMERS_MAX];
     reply.subscribed = subscribed;
     reply.n_subscribed = shard_push_list_consumers(s, subscribed, ARRAY_LEN(subscribed));
+    if (r->with_transactions) {
+        shard_list_transactions(s, &reply);
+    }
     request_answer(r, FRAME_POSITION_REPLY, &reply);
+    free(reply.transactions);
 }
 
 static void answer_position(struct shard *s, struct request *r, uint64_t offset)
@@ -148,7 +154,7 @@ static void latest_confirmed(struct group_fresh *g, int status)
     struct request *r = container_of(g, struct request, fresh);
     struct shard *s = r->shard_at;
     if (shard_confirmed(s, r, status)) {
-        answer_position(s, r, s->state.next);
+        answer_position(s, r, shard_visible_end(s, r->uncommitted));
     }
 }
 
@@ -261,7 +267,7 @@ static void answer_place(struct shard *s, struct request *r)
         request_error(r, SLUICE_E_STALE, "this replica lacks the records before that time",
                       raft_id_node(group_leader(s->group)), 0);
     } else if (status == TIER_READY) {
-        answer_position(s, r, offset);
+        answer_position(s, r, min_u64(offset, shard_visible_end(s, r->uncommitted)));
     } else if (status == TIER_FAILED) {
         const char *why;
         int code = tier_failure(s, &why);

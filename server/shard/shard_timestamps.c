@@ -7,7 +7,7 @@
 
 #include "proto/base.h"
 #include "proto/batch_extras.h"
-#include "server/shard/shard.h"
+#include "server/shard/shard_committed.h"
 
 enum {
     /* A scan continues past its first batch only if the limit comes from a trimmed record. */
@@ -42,12 +42,17 @@ struct timestamp_search {
     const char *err;
 };
 
+static uint64_t search_end(const struct timestamp_search *x)
+{
+    return shard_visible_end(x->batches.shard, x->batches.uncommitted);
+}
+
 static void bisect_batch(struct timestamp_search *x, const struct batch_header *h)
 {
     if ((h->highest_ms != 0 ? h->highest_ms : h->time_ms) >= (uint64_t)x->wanted_ms) {
         x->high = h->first_offset;
     } else {
-        x->low = h->first_offset + h->record_count;
+        x->low = batch_header_end(h);
     }
 }
 
@@ -74,7 +79,7 @@ static void scan_batch(struct timestamp_search *x, const struct batch_header *h,
     if (!x->batches.read->partial) { /* the match may be in the rest of a large batch */
         x->scanned_bytes += (uint64_t)h->total_len + h->record_count;
     }
-    x->low = end;
+    x->low = batch_header_end(h);
 }
 
 static void examine_batches(struct timestamp_search *x, const struct iovec *piece)
@@ -115,8 +120,9 @@ static void start_read(struct timestamp_search *x)
     uint64_t offset = bisecting ? x->low + (x->high - x->low) / 2 : x->low;
     uint64_t bytes = bisecting || x->scanned_bytes == 0 ? 1 : SCAN_READ_BYTES;
     /* A step of the bisection needs one header, but a conversion can yield several batches. */
-    uint64_t limit = bisecting ? offset + 1 : x->batches.shard->state.next;
-    x->batches.accepts = BATCH_ACCEPTS_ZSTD | (bisecting ? BATCH_ACCEPTS_KAFKA : 0);
+    uint64_t limit = bisecting ? offset + 1 : search_end(x);
+    x->batches.accepts =
+        BATCH_ACCEPTS_SPARSE | BATCH_ACCEPTS_ZSTD | (bisecting ? BATCH_ACCEPTS_KAFKA : 0);
     x->waiting = true;
     if (shard_batches_read(&x->batches, x->request->conn_id, offset, bytes, limit) ==
         SHARD_BATCHES_NO_MEMORY) {
@@ -139,7 +145,7 @@ static void run_search(struct shard_batches *b)
         if (!x->found) {
             x->low = max_u64(x->low, shard_first_readable(s));
         }
-        if (x->found || x->code != 0 || x->low >= s->state.next || s->phase != SHARD_RUNNING) {
+        if (x->found || x->code != 0 || x->low >= search_end(x) || s->phase != SHARD_RUNNING) {
             finish_search(x);
             return;
         }
@@ -175,9 +181,10 @@ static void on_leader_confirmed(struct group_fresh *g, int status)
     if (!shard_confirmed(s, r, status)) {
         return;
     }
+    uint64_t end = shard_visible_end(s, r->uncommitted);
     if (r->u.position.time_ms >
         (s->state.highest_ms != 0 ? s->state.highest_ms : s->state.time_ms)) {
-        shard_reply_position(s, r, s->state.next);
+        shard_reply_position(s, r, end);
         return;
     }
     struct timestamp_search *x = xmalloc(sizeof *x);
@@ -185,7 +192,8 @@ static void on_leader_confirmed(struct group_fresh *g, int status)
         .batches = {.shard = s, .room = run_search, .refused = on_refused, .done = on_read},
         .request = r,
         .wanted_ms = (int64_t)r->u.position.time_ms,
-        .high = s->state.next};
+        .high = end};
+    x->batches.uncommitted = r->uncommitted;
     x->batches.caller = r->caller;
     shard_pin(s);
     run_search(&x->batches);
