@@ -1,21 +1,24 @@
 /* See partition_offsets.h. A query finds the start in the shards, then in the copy, and then the
- * end. The copy comes second because compaction commits it before it trims the shards. */
+ * end. The copy comes second because compaction commits it before it trims the shards. For the stable offset, it finally checks the closed shards, oldest first. */
 #include "server/partition/partition_offsets.h"
 
 #include <stdlib.h>
 
 #include "server/partition/partition_link.h"
 #include "server/control/map_confirm.h"
+#include "server/shard/dedupe.h"
+#include "server/shard/transaction_steps.h"
 
 struct kafka_offsets_query {
     struct partition_link link;
     enum kafka_offsets_kind kind;
     struct kafka_offsets result;
-    uint32_t next_shard; /* the search for the start continues at this number */
+    uint32_t next_shard; /* a search through the shards continues at this number */
     uint64_t base;       /* of the shard that is being queried */
     uint64_t start_base; /* of the shard in which the start was found */
     struct map_confirm *confirm;
-    bool started, map_confirmed;
+    uint64_t stable; /* the lowest stable offset that a shard holds back, or UINT64_MAX */
+    bool wants_stable, started, map_confirmed;
     kafka_offsets_cb cb; /* NULL: canceled before it started */
     void *user;
 };
@@ -53,7 +56,69 @@ static void confirm_map(struct kafka_offsets_query *q, const char *name, map_con
     q->confirm = map_confirm_start(q->link.lane, &question, cb, q);
 }
 
+/* ---- the stable offset ---- */
+
+static void note_stable_offset(struct kafka_offsets_query *q, const Sluice__PositionReply *reply)
+{
+    if (reply->unstable > 0) {
+        q->stable = min_u64(q->stable, q->base + reply->end_offset - reply->unstable);
+    }
+}
+
+/* A map in which the shard has ended also has the coordinators of all its transactions. */
+static bool may_have_transactions(const struct cluster_map *map, const struct map_shard *ended)
+{
+    for (unsigned i = 0;
+         ended->kafka_producers == DEDUPE_KAFKA_PRODUCERS && i < KAFKA_GROUP_STREAMS; i++) {
+        if (cluster_map_stream(map, ended->stream->account, transaction_stream_name(i).text) !=
+            NULL) {
+            return true;
+        }
+    }
+    return false;
+}
+
+static void find_stable_offset(struct kafka_offsets_query *q, uint32_t from_shard);
+
+static void on_closed_shard(struct partition_link *link, const struct front_shard_result *r)
+{
+    struct kafka_offsets_query *q = query_of(link);
+    if (r->code != 0) {
+        finish_query(q, r->code);
+    } else {
+        note_stable_offset(q, (const Sluice__PositionReply *)r->reply);
+        find_stable_offset(q, q->next_shard);
+    }
+}
+
+static void find_stable_offset(struct kafka_offsets_query *q, uint32_t from_shard)
+{
+    const struct map_shard *shard = partition_link_shard_from(&q->link, from_shard);
+    for (; shard != NULL && shard->ended && shard->base < q->stable;
+         shard = partition_link_shard_from(&q->link, shard->shard + 1)) {
+        if (may_have_transactions(q->link.lane->map, shard)) {
+            q->next_shard = shard->shard + 1;
+            q->base = shard->base;
+            partition_link_position(&q->link, shard, SLUICE__POSITION__KIND__LATEST, 0,
+                                    on_closed_shard);
+            return;
+        }
+    }
+    uint64_t start = q->result.start > 0 ? (uint64_t)q->result.start : 0;
+    q->result.end = (int64_t)min_u64((uint64_t)q->result.end, max_u64(q->stable, start));
+    finish_query(q, 0);
+}
+
 /* ---- the end ---- */
+
+static void on_end_found(struct kafka_offsets_query *q, int code)
+{
+    if (code == 0 && q->wants_stable) {
+        find_stable_offset(q, 0);
+    } else {
+        finish_query(q, code);
+    }
+}
 
 /* `base` and `records` are those of the last shard, or else the idle partition's end and 0. */
 static void set_end(struct kafka_offsets_query *q, uint64_t base, uint64_t records)
@@ -75,7 +140,7 @@ static void on_copy_end(struct partition_link *link, const struct front_shard_re
         q->result.end =
             (int64_t)max_u64((uint64_t)q->result.end, min_u64(end, (uint64_t)q->result.limit));
     }
-    finish_query(q, r->code);
+    on_end_found(q, r->code);
 }
 
 /* A restored copy can be ahead of its source, and so have records in the gap. */
@@ -86,7 +151,7 @@ static void finish_with_end(struct kafka_offsets_query *q)
     if (copy != NULL) {
         partition_link_locate(&q->link, copy, 0, 0, on_copy_end);
     } else {
-        finish_query(q, 0);
+        on_end_found(q, 0);
     }
 }
 
@@ -98,6 +163,7 @@ static void on_shard_end(struct partition_link *link, const struct front_shard_r
         finish_query(q, r->code != 0 ? r->code : SLUICE_E_NOT_READY);
         return;
     }
+    note_stable_offset(q, reply);
     set_end(q, q->base, reply->end_offset);
     finish_with_end(q);
 }
@@ -196,6 +262,7 @@ static void on_shard_start(struct partition_link *link, const struct front_shard
         q->result.start = (int64_t)(q->base + reply->first_offset);
         q->start_base = q->base;
     }
+    note_stable_offset(q, reply);
     if (!reply->closed) {
         set_end(q, q->base, reply->end_offset);
     }
@@ -249,8 +316,11 @@ struct kafka_offsets_query *kafka_offsets_query(struct lane *l, struct front_cli
         .link = partition_link_make(l, client, request->stream_id, request->partition),
         .kind = request->kind,
         .result = {.start = -1, .end = -1, .limit = -1},
+        .stable = UINT64_MAX,
+        .wants_stable = request->stable && request->kind != KAFKA_OFFSETS_START,
         .cb = cb,
         .user = user};
+    q->link.uncommitted = true;
     lane_run(l, start_query, q);
     return q;
 }

@@ -40,6 +40,7 @@ static void send_fetch(struct partition_read *read, const struct map_shard *shar
     m.offset = offset;
     m.max_bytes = (uint32_t)max_u64(read->max_bytes, 1);
     m.wait_ms = read->wait_ms;
+    m.uncommitted = read->link.uncommitted;
     if (read->link.in_zone) {
         m.mode = SLUICE__READ_MODE__NEARBY;
     } else if (read->omits_records) { /* an older node returns them anyway */
@@ -187,6 +188,12 @@ static void on_horizon(struct partition_link *link, const struct front_shard_res
 
 /* ---- shards ---- */
 
+/* Returns the end of the replica's log, including open transactions. */
+static uint64_t log_end(const struct partition_read *read, const Sluice__FetchReply *reply)
+{
+    return reply->end_offset + (read->link.uncommitted ? 0 : reply->unstable);
+}
+
 static void deliver_from_shard(struct partition_read *read, const struct map_shard *shard,
                                const struct front_shard_result *r)
 {
@@ -208,9 +215,12 @@ static void deliver_from_shard(struct partition_read *read, const struct map_sha
         (first == 0 || partition_link_copy(&read->link) == NULL)) {
         result.start = (int64_t)first;
     }
+    result.hold =
+        partition_hold_make(&read->link, shard->base + reply->end_offset, reply->unstable);
+    result.filtered_to = reply->aborted > 0 ? shard->base + reply->next_offset : 0;
     if (!shard->ended) {
-        result.end =
-            reply->end_offset > 0 ? (int64_t)(shard->base + reply->end_offset) : reported_end(read);
+        uint64_t end = log_end(read, reply);
+        result.end = end > 0 ? (int64_t)(shard->base + end) : reported_end(read);
         result.start = result.start < result.end ? result.start : result.end;
         result.following_offset =
             reply->following_offset > 0 ? shard->base + reply->following_offset : 0;
@@ -223,18 +233,18 @@ static void on_shard_fetched(struct partition_link *link, const struct front_sha
     struct partition_read *read = read_of(link);
     const struct map_stream *s = partition_link_stream(link);
     const struct map_shard *shard = s != NULL ? cluster_map_shard(s, read->shard) : NULL;
+    const Sluice__FetchReply *reply = (const Sluice__FetchReply *)r->reply;
     bool empty = r->code == 0 && r->body_len == 0;
-    if (empty && read->omits_records &&
-        read->offset < read->base + ((const Sluice__FetchReply *)r->reply)->end_offset) {
+    if (empty && read->omits_records && read->offset < read->base + reply->end_offset) {
         read->cb(read, &(struct partition_records){.omitted = true, .start = -1, .end = -1});
     } else if (shard == NULL ||
-               (empty && shard->ended)) { /* the map has changed, or the replica lags */
-        read->from_leader = true;
+               (empty && shard->ended && reply->next_offset >= log_end(read, reply))) {
+        read->from_leader = true; /* the map has changed, or the replica lags */
         read_step(read);
-    } else if (empty && ((const Sluice__FetchReply *)r->reply)->closed) {
+    } else if (empty && reply->closed) {
         fail_read(read, SLUICE_E_NOT_READY); /* until the map shows how the partition continues */
-    } else if (r->code == 0 && r->body_len == BATCH_HEADER_SIZE) { /* a gap batch */
-        read->offset = read->base + ((const Sluice__FetchReply *)r->reply)->next_offset;
+    } else if (r->code == 0 && r->body_len == BATCH_HEADER_SIZE && reply->aborted == 0) {
+        read->offset = read->base + reply->next_offset; /* compaction has left a gap */
         read_step(read);
     } else if (r->code == 0) {
         deliver_from_shard(read, shard, r);

@@ -7,16 +7,40 @@
 
 struct partition_read;
 
+/* Where an open transaction holds back the readers of committed records. */
+struct partition_hold {
+    bool active;
+    int64_t stable; /* the stable offset; 0 unless `active` */
+};
+
+/* Returns the hold in a shard's reply on this link. `end` is its end_offset plus the shard's base. */
+static inline struct partition_hold partition_hold_make(const struct partition_link *link,
+                                                        uint64_t end, uint64_t unstable)
+{
+    uint64_t stable = link->uncommitted ? end - unstable : end;
+    return (struct partition_hold){unstable > 0, unstable > 0 ? (int64_t)stable : 0};
+}
+
+/* Returns where the link's reader stops in a partition that ends at `end`. */
+static inline int64_t partition_visible_end(const struct partition_link *link,
+                                            struct partition_hold hold, int64_t end)
+{
+    return hold.active && !link->uncommitted ? hold.stable : end;
+}
+
 /* Valid during the callback. */
 struct partition_records {
     int code;          /* 0 or a SLUICE_E_ code */
     bool out_of_range; /* with an error: confirmed leaders have found the offset invalid (K6) */
     bool omitted;      /* records follow, but the read has `omits_records` */
     bool replica_lags; /* with STALE, for a link `in_zone`: the leader has not been tried */
-    size_t bytes;      /* as stored; 0 if no record follows the read's `offset` */
+    size_t bytes;      /* as stored; 0 if nothing visible follows the read's `offset` */
     struct stored_records records; /* it uses the lane's scratch memory */
     int64_t start, end;            /* as in kafka_offsets; -1 if the read has not revealed them */
     uint64_t following_offset;     /* where the next read of the same size will end; 0 if unknown */
+    struct partition_hold hold;    /* in the shard that was read */
+    /* If `records` has gaps for aborted ones, the offset after its last batch. Otherwise 0. */
+    uint64_t filtered_to;
 };
 
 /* The callback may restart or free the read. */
@@ -25,10 +49,10 @@ typedef void (*partition_read_cb)(struct partition_read *read, struct partition_
 struct partition_read {
     /* Set by the owner. The other fields start as zero. */
     struct partition_link link;
-    uint64_t offset;    /* the read advances it past gaps, but not past the records it returns */
+    uint64_t offset;    /* the read advances it past gaps, but not past the batches it returns */
     uint32_t max_bytes; /* of stored batches; the first batch may exceed it */
     uint32_t accepts;   /* the Kafka codecs that `records` may have (enum batch_accepts) */
-    uint32_t wait_ms;   /* for records at the end of an open shard */
+    uint32_t wait_ms;   /* for records at a shard's end or stable offset */
     bool from_leader;   /* also set by the read if this node's replica fails */
     bool omits_records; /* it may only report that there are some */
 

@@ -74,6 +74,7 @@ static void fill_partition(struct fetch_partition *p, bool timed_out)
     static const uint8_t no_records[1];
     struct kafka_fetch_response_partition_data *out = p->out;
     bool unread = p->state == PARTITION_QUEUED || p->state == PARTITION_READING;
+    fetch_partition_mark_aborted(p);
     p->skipped |= p->state == PARTITION_QUEUED && p->encoder.len == 0;
     if (p->topic->error != 0 && !p->topic->internal) {
         out->error_code = kafka_topic_read_error(p->topic, out->partition_index);
@@ -90,6 +91,12 @@ static void fill_partition(struct fetch_partition *p, bool timed_out)
         }
     }
     out->last_stable_offset = out->high_watermark;
+    if (p->hold.active && out->error_code == 0) {
+        out->last_stable_offset = p->hold.stable;
+        if (out->high_watermark <= p->hold.stable) { /* the last shard has not replied */
+            out->high_watermark = p->hold.stable + 1;
+        }
+    }
 }
 
 static void send_response(struct kafka_fetch *f, bool timed_out)
@@ -172,9 +179,8 @@ static void start_watches(struct kafka_fetch *f)
 {
     struct fetch_partition *p;
     while ((p = first_in_state(f, PARTITION_AT_END)) != NULL) {
-        struct fetch_watch *w = fetch_watch_start(f->connection, &p->read);
+        struct fetch_watch *w = fetch_partition_start_watch(p);
         if (w != NULL) {
-            w->start = p->out->log_start_offset;
             fetch_partition_watch(p, w);
         } else {
             fetch_partition_set_state(p, PARTITION_PAUSED);
@@ -283,6 +289,7 @@ static inline void init_partition(struct kafka_fetch *f, struct fetch_partition 
     p->read.link = partition_link_make(call->lane, kafka_call_shards(call), p->topic->id,
                                        (uint32_t)wanted->partition);
     p->read.link.in_zone = f->in_zone;
+    p->read.link.uncommitted = fetch_is_uncommitted(call);
     fetch_codecs_choose(p);
     TAILQ_INSERT_TAIL(&f->lists[PARTITION_DONE], p, same_state);
 }
@@ -356,6 +363,8 @@ static void queue_partition(struct kafka_fetch *f, struct fetch_partition *p)
     struct fetch_watch *w = waits ? fetch_watch_find(f->connection, &p->read) : NULL;
     if (w != NULL) {
         p->out->log_start_offset = w->start;
+        p->out->high_watermark = w->end;
+        p->hold = w->hold;
         fetch_partition_watch(p, w);
     } else if (!read_ahead_claim(p)) {
         fetch_partition_set_state(p, PARTITION_QUEUED);

@@ -68,17 +68,20 @@ bool fetch_connection_sees_growth(struct fetch_connection *c, const struct map_s
 
 /* ---- long polls ---- */
 
-/* Returns the Raft group of the open shard that has the read's offset, or 0. */
+/* Returns the Raft group of the shard that has the read's offset, or 0. */
 static uint64_t watched_group(const struct partition_read *read)
 {
     const struct map_partition *p = partition_link_partition(&read->link);
-    const struct map_shard *shard = p != NULL ? map_partition_end_shard(p) : NULL;
+    uint64_t offset;
+    const struct map_shard *shard =
+        p != NULL ? map_partition_locate(p, read->offset, &offset) : NULL;
     return shard != NULL && read->offset >= shard->base ? shard->group : 0;
 }
 
 static bool is_same_read(const struct partition_read *a, const struct partition_read *b)
 {
-    return a->offset == b->offset && a->accepts == b->accepts;
+    return a->offset == b->offset && a->accepts == b->accepts &&
+           a->link.uncommitted == b->link.uncommitted;
 }
 
 struct fetch_watch *fetch_watch_find(struct fetch_connection *c, const struct partition_read *read)

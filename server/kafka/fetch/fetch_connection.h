@@ -6,13 +6,14 @@
 #include "server/kafka/fetch/fetch_codecs.h"
 #include "server/partition/partition_read.h"
 
-/* A long poll at the end of a shard. It outlives the request that started it, so that the next
+/* A long poll at a shard's end or stable offset. It outlives the request that started it, so that the next
  * request costs nothing for partitions without new records. */
 struct fetch_watch {
     struct partition_read read;
     struct fetch_connection *connection;
     uint64_t group;
-    int64_t start; /* the partition's, or -1 */
+    int64_t start, end; /* the partition's, or -1 */
+    struct partition_hold hold;
     /* The result goes to this read's `cb` as if it were its own. With NULL, it is discarded. */
     struct partition_read *waiter;
     struct session_partition *parked; /* session_table.h; NULL if there is a waiter */
@@ -51,7 +52,7 @@ bool fetch_connection_sees_growth(struct fetch_connection *c, const struct map_s
 /* Returns the long poll at the read's offset, or NULL if there is none or it has a waiter. */
 struct fetch_watch *fetch_watch_find(struct fetch_connection *c, const struct partition_read *read);
 /* Like fetch_watch_find(), but starts the long poll if necessary. Returns NULL if the offset is not
- * in an open shard. */
+ * in a shard. */
 struct fetch_watch *fetch_watch_start(struct fetch_connection *c,
                                       const struct partition_read *read);
 

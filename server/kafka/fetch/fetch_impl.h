@@ -28,6 +28,9 @@ struct fetch_partition {
     struct fetch_watch *watch;
     struct batch_encoder encoder; /* its next_offset is the consumer's next position */
     uint64_t requested_offset;
+    uint64_t filtered_to; /* any records from the encoder's next_offset up to here are aborted */
+    struct partition_hold hold;
+    enum fetch_partition_state after_watermark; /* its state once that has been queried */
     size_t max_bytes;
     size_t reserved; /* of the response, for the read in flight */
     unsigned reads;
@@ -64,6 +67,11 @@ static inline uint64_t fetch_policies_version(const struct lane *l)
     return l->access != NULL ? access_version(l->access) : 0;
 }
 
+static inline bool fetch_is_uncommitted(const struct kafka_call *call)
+{
+    return ((const struct kafka_fetch_request *)call->request)->isolation_level == 0;
+}
+
 /* Initializes and queues a session's partition, whose `topic` and `out` are set. */
 void fetch_add_partition(struct kafka_fetch *f, struct fetch_partition *p,
                          const struct kafka_fetch_request_partition *wanted);
@@ -77,6 +85,11 @@ void fetch_partition_set_state(struct fetch_partition *p, enum fetch_partition_s
 bool fetch_partition_read(struct fetch_partition *p);
 /* Makes the partition the waiter of a long poll. */
 void fetch_partition_watch(struct fetch_partition *p, struct fetch_watch *w);
+/* Returns fetch_watch_start()'s long poll, which remembers the partition's offsets, or NULL. */
+struct fetch_watch *fetch_partition_start_watch(struct fetch_partition *p);
+/* Appends a control record if the partition's last offsets are aborted, so that the consumer moves
+ * past them. */
+void fetch_partition_mark_aborted(struct fetch_partition *p);
 void fetch_partition_unreserve(struct fetch_partition *p);
 
 #endif

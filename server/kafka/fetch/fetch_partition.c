@@ -62,21 +62,26 @@ static void on_watermark(struct partition_link *link, const struct front_shard_r
     struct fetch_partition *p = container_of(link, struct fetch_partition, read.link);
     const struct map_partition *partition = partition_link_partition(link);
     if (r->code == 0 && partition != NULL) {
-        uint64_t records = ((const Sluice__PositionReply *)r->reply)->end_offset;
+        const Sluice__PositionReply *reply = (const Sluice__PositionReply *)r->reply;
+        uint64_t records = reply->end_offset + (link->uncommitted ? 0 : reply->unstable);
+        if (!p->hold.active) {
+            p->hold = partition_hold_make(link, p->read.base + reply->end_offset, reply->unstable);
+        }
         raise_watermark(
             p, (int64_t)(records > 0 ? p->read.base + records : reported_end(p, partition)));
     }
-    fetch_partition_set_state(p, PARTITION_DONE);
+    fetch_partition_set_state(p, p->after_watermark);
     fetch_schedule(p->fetch);
 }
 
-/* Ends a partition that may have more records, after finding its end if no read has revealed it. */
-static void finish_partition(struct fetch_partition *p)
+/* Sets the partition's state, after finding its end if no read has revealed it. */
+static void stop_reading(struct fetch_partition *p, enum fetch_partition_state state)
 {
-    const struct map_partition *partition = partition_link_partition(&p->read.link);
-    p->fetch->full = true;
-    fetch_partition_set_state(p, PARTITION_DONE);
-    if (p->out->high_watermark >= 0 || partition == NULL) {
+    const struct map_partition *partition =
+        p->out->high_watermark < 0 ? partition_link_partition(&p->read.link) : NULL;
+    fetch_partition_mark_aborted(p);
+    fetch_partition_set_state(p, state);
+    if (partition == NULL) {
         return;
     }
     const struct map_shard *shard = map_partition_end_shard(partition);
@@ -85,9 +90,17 @@ static void finish_partition(struct fetch_partition *p)
         return;
     }
     p->read.base = shard->base;
+    p->after_watermark = state;
     fetch_partition_set_state(p, PARTITION_READING);
     partition_link_position(&p->read.link, shard, SLUICE__POSITION__KIND__TRIM_HORIZON, 0,
                             on_watermark);
+}
+
+/* Ends a partition that may have more records. */
+static void finish_partition(struct fetch_partition *p)
+{
+    p->fetch->full = true;
+    stop_reading(p, PARTITION_DONE);
 }
 
 static void stop_for_space(struct fetch_partition *p)
@@ -110,6 +123,25 @@ static uint64_t gap_end(const struct fetch_partition *p)
                                       : 0;
 }
 
+/* Counts what the encoder has added since its plain_len was `before`, and returns that size. */
+static size_t charge_encoded(struct fetch_partition *p, size_t before)
+{
+    size_t added = p->encoder.plain_len - before;
+    p->fetch->bytes += added;
+    fetch_memory_charge(p->fetch->connection, (int64_t)added);
+    return added;
+}
+
+void fetch_partition_mark_aborted(struct fetch_partition *p)
+{
+    size_t before = p->encoder.plain_len;
+    if (p->filtered_to > p->encoder.next_offset) {
+        int code = batch_encoder_add_gap(&p->encoder, p->filtered_to, batch_limit(p));
+        p->skipped |= code != 0 && before == 0;
+        charge_encoded(p, before);
+    }
+}
+
 /* Appends the current stored batch, or with NULL a marker at the end of a gap. */
 static int append_batch(struct fetch_partition *p, struct stored_records *records)
 {
@@ -118,9 +150,7 @@ static int append_batch(struct fetch_partition *p, struct stored_records *record
     size_t before = e->plain_len, limit = batch_limit(p);
     int code = records != NULL ? batch_encoder_add(e, records, limit)
                                : batch_encoder_add_gap(e, gap_end(p), limit);
-    size_t added = e->plain_len - before;
-    f->bytes += added;
-    fetch_memory_charge(f->connection, (int64_t)added);
+    size_t added = charge_encoded(p, before);
     if (records != NULL && added > 0) {
         fetch_estimate_update(f->connection, records->reader.header.total_len, added);
     }
@@ -145,7 +175,9 @@ static int append_result(struct fetch_partition *p, struct partition_records *re
         ++*batches;
     }
     batch_encoder_shrink(e);
-    return result->records.damaged ? SLUICE_E_CORRUPT : code;
+    code = result->records.damaged ? SLUICE_E_CORRUPT : code;
+    p->filtered_to = code == 0 ? max_u64(p->filtered_to, result->filtered_to) : p->filtered_to;
+    return code;
 }
 
 /* A shard returns a limited number of batches, so small ones take several reads. It returns a first
@@ -153,25 +185,50 @@ static int append_result(struct fetch_partition *p, struct partition_records *re
 static bool wants_another_read(const struct fetch_partition *p, unsigned batches)
 {
     const struct kafka_fetch *f = p->fetch;
+    if (p->filtered_to > p->encoder.next_offset && p->reads >= READS_MAX) {
+        return false; /* a long gap takes several responses */
+    }
     size_t len = p->encoder.plain_len;
     bool next_fits =
         len == 0 || batches >= BATCH_READ_MAX || len + f->connection->largest_batch <= p->max_bytes;
     return f->bytes < f->min_bytes || (len < p->max_bytes / 2 && p->reads < READS_MAX && next_fits);
 }
 
+static uint64_t next_unread(const struct fetch_partition *p)
+{
+    return max_u64(p->encoder.next_offset, p->filtered_to);
+}
+
+static bool has_reached_end(const struct fetch_partition *p, const struct partition_records *result)
+{
+    int64_t end = partition_visible_end(&p->read.link, result->hold, result->end);
+    return end >= 0 && next_unread(p) >= (uint64_t)end;
+}
+
+static void note_offsets(struct fetch_partition *p, const struct partition_records *result)
+{
+    if (result->code == 0 && !result->omitted) {
+        if (p->hold.active && !result->hold.active) {
+            p->out->high_watermark = -1; /* a later shard may have a hold, too */
+        }
+        p->hold = result->hold;
+    }
+    raise_watermark(p, result->end);
+    if (result->start >= 0) {
+        p->out->log_start_offset = result->start;
+    }
+}
+
 static void on_partition_read(struct partition_read *read, struct partition_records *result)
 {
     struct fetch_partition *p = container_of(read, struct fetch_partition, read);
-    raise_watermark(p, result->end);
+    note_offsets(p, result);
     unsigned batches = 0;
     int code =
         result->code != 0 || result->omitted ? result->code : append_result(p, result, &batches);
     bool at_end = code == 0 && result->bytes == 0 && !result->omitted;
     p->watch = NULL;
     fetch_partition_unreserve(p);
-    if (result->start >= 0) {
-        p->out->log_start_offset = result->start;
-    }
     if (code == SLUICE_E_TOO_LARGE || code == SLUICE_E_MEMORY) {
         p->alone = p->encoder.len == 0;
         stop_for_space(p);
@@ -180,15 +237,14 @@ static void on_partition_read(struct partition_read *read, struct partition_reco
     } else if (code != 0 && p->encoder.len == 0) {
         fetch_fail_partition(p, result->out_of_range ? (int16_t)KAFKA_E_OFFSET_OUT_OF_RANGE
                                                      : kafka_read_error(code));
-    } else if (at_end ||
-               (code == 0 && result->end >= 0 && p->encoder.next_offset >= (uint64_t)result->end)) {
-        fetch_partition_set_state(p, PARTITION_AT_END);
+    } else if (at_end || (code == 0 && has_reached_end(p, result))) {
+        stop_reading(p, PARTITION_AT_END);
     } else if (result->omitted || (code == 0 && wants_another_read(p, batches))) {
         fetch_partition_set_state(p, PARTITION_QUEUED);
     } else {
         finish_partition(p); /* the next request reports any error */
     }
-    read->offset = at_end ? read->offset : p->encoder.next_offset; /* a long poll follows a gap */
+    read->offset = at_end ? read->offset : next_unread(p); /* a long poll follows a gap */
     fetch_schedule(p->fetch);
 }
 
@@ -213,6 +269,17 @@ bool fetch_partition_read(struct fetch_partition *p)
     fetch_partition_set_state(p, PARTITION_READING);
     partition_read_start(&p->read, on_partition_read);
     return true;
+}
+
+struct fetch_watch *fetch_partition_start_watch(struct fetch_partition *p)
+{
+    struct fetch_watch *w = fetch_watch_start(p->fetch->connection, &p->read);
+    if (w != NULL) {
+        w->start = p->out->log_start_offset;
+        w->end = p->out->high_watermark;
+        w->hold = p->hold;
+    }
+    return w;
 }
 
 void fetch_partition_watch(struct fetch_partition *p, struct fetch_watch *w)

@@ -20,6 +20,7 @@ struct fetch_session {
     struct kafka_fetch *fetch;            /* the request that partitions can join, or NULL */
     size_t charged;                       /* bytes of the pool */
     struct fair_share *share;
+    bool uncommitted; /* the isolation level of the parked partitions */
 };
 
 /* ---- epochs and memory ---- */
@@ -143,7 +144,9 @@ void fetch_session_select(struct kafka_fetch *f)
     struct fetch_session *s = f->connection->session;
     struct session_table *t = &s->table;
     if (s->access_version != fetch_policies_version(call->lane) ||
-        s->map_version != call->lane->map->version) {
+        s->map_version != call->lane->map->version ||
+        s->uncommitted != fetch_is_uncommitted(call)) {
+        s->uncommitted = fetch_is_uncommitted(call);
         s->access_version = fetch_policies_version(call->lane);
         s->map_version = call->lane->map->version;
         session_table_activate_all(t);
@@ -222,13 +225,12 @@ void fetch_session_start(struct kafka_fetch *f)
 /* Starts a long poll if there is none: with a busy partition, the requests never wait. */
 static void park_if_quiet(struct kafka_fetch *f, struct fetch_partition *p)
 {
-    if (!p->entry->reported || p->encoder.len > 0 || f->call->canceled) {
+    if (!p->entry->reported || p->encoder.len > 0 || p->filtered_to > 0 || f->call->canceled) {
         return;
     }
     struct fetch_watch *w =
-        p->state == PARTITION_AT_END ? fetch_watch_start(f->connection, &p->read) : p->watch;
+        p->state == PARTITION_AT_END ? fetch_partition_start_watch(p) : p->watch;
     if (w != NULL) {
-        w->start = p->out->log_start_offset;
         session_table_park(&f->connection->session->table, p->entry, &w->parked);
     }
 }
@@ -264,7 +266,8 @@ bool fetch_session_stays_parked(const struct fetch_watch *w, const struct partit
 {
     const struct fetch_connection *c = w->connection;
     return result->code == 0 && result->bytes == 0 && !result->omitted &&
-           result->end <= w->parked->end &&
+           result->end <= w->parked->end && result->hold.active == w->hold.active &&
+           result->hold.stable == w->hold.stable &&
            (result->start < 0 || result->start == w->parked->start) &&
            (c->session->fetch != NULL || env_now_ms(c->lane->env) < c->sent_ms + ABSENT_MS);
 }

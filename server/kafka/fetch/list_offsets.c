@@ -123,6 +123,8 @@ static void start_lookup(struct offset_lookup *x)
     struct kafka_call *call = x->list->call;
     struct partition_link link = partition_link_make(call->lane, kafka_call_shards(call), stream_id,
                                                      (uint32_t)x->out->partition_index);
+    link.uncommitted =
+        ((const struct kafka_list_offsets_request *)call->request)->isolation_level == 0;
     if (time_ms == TIME_LATEST || time_ms == TIME_EARLIEST) {
         const struct kafka_offsets_request request = {
             stream_id, link.partition,

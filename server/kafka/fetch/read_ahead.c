@@ -14,6 +14,7 @@ struct read_ahead {
     size_t limit; /* of the encoder's plain_len; charged in advance */
     struct batch_encoder encoder;
     int64_t start, end; /* of the partition */
+    struct partition_hold hold;
     bool ready;
     unsigned depth; /* the number of reads that the connection may have */
     /* Where the next read starts, and the one after it; 0 if unknown. Until this one is ready,
@@ -72,6 +73,7 @@ static void hand_over(struct read_ahead *a)
     p->read.offset = p->encoder.next_offset;
     p->out->log_start_offset = a->start;
     p->out->high_watermark = a->end;
+    p->hold = a->hold;
     f->bytes += bytes;
     fetch_memory_charge(a->connection, (int64_t)bytes);
     /* A shard returns a limited number of batches, so small ones need further reads. */
@@ -133,9 +135,13 @@ static void on_read_ahead(struct partition_read *read, struct partition_records 
     while (more && stored_records_next_batch(&result->records)) {
         more = batch_encoder_add(e, &result->records, a->limit - e->plain_len) == 0;
     }
+    if (more && !result->records.damaged && e->marks_gaps && result->filtered_to > e->next_offset) {
+        more = batch_encoder_add_gap(e, result->filtered_to, a->limit - e->plain_len) == 0;
+    }
     batch_encoder_shrink(e);
     a->start = result->start;
     a->end = result->end;
+    a->hold = result->hold;
     a->ready = true;
     update_successors(a, more ? result->following_offset : 0);
     fill_pipeline(a->connection);
@@ -170,12 +176,14 @@ static void start_read(struct read_ahead **link, const struct read_ahead *plan)
                     .append_time = plan->encoder.append_time,
                     .marks_gaps = plan->encoder.marks_gaps},
         .end = plan->end,
+        .hold = plan->hold,
         .depth = plan->depth,
         .next_offset = plan->following_offset};
     if (env_timer_init(l->env, &a->expiry, on_expired) != 0) {
         free(a);
         return;
     }
+    a->read.link.uncommitted = to->uncommitted;
     *link = a;
     if (a == c->ahead) {
         env_timer_start_ms(&a->expiry, LIFETIME_MS);
@@ -188,7 +196,8 @@ static void fill_pipeline(struct fetch_connection *c)
 {
     struct read_ahead *a = c->ahead;
     for (unsigned n = 1; a != NULL && n < a->depth; n++, a = a->next) {
-        if (a->next == NULL && a->next_offset > a->offset && (int64_t)a->next_offset < a->end) {
+        if (a->next == NULL && a->next_offset > a->offset &&
+            (int64_t)a->next_offset < partition_visible_end(&a->read.link, a->hold, a->end)) {
             start_read(&a->next, a);
         }
     }
@@ -198,7 +207,9 @@ static bool is_catching_up(const struct fetch_partition *p)
 {
     const struct kafka_fetch *f = p->fetch;
     return f->bytes >= RESPONSE_BYTES_MIN && p->encoder.plain_len == f->bytes &&
-           p->out->high_watermark > (int64_t)p->encoder.next_offset && !f->call->canceled;
+           partition_visible_end(&p->read.link, p->hold, p->out->high_watermark) >
+               (int64_t)p->encoder.next_offset &&
+           !f->call->canceled;
 }
 
 /* A new map may have disabled the stream's key, or changed its settings. */
@@ -208,7 +219,8 @@ static bool can_serve(const struct read_ahead *a, const struct fetch_partition *
     return a != NULL && a->waiter == NULL && link->partition == a->read.link.partition &&
            memcmp(link->stream_id, a->read.link.stream_id, sizeof link->stream_id) == 0 &&
            p->read.offset == a->offset && p->read.accepts == a->read.accepts &&
-           p->max_bytes >= a->limit && p->fetch->map_version == a->map_version;
+           link->uncommitted == a->read.link.uncommitted && p->max_bytes >= a->limit &&
+           p->fetch->map_version == a->map_version;
 }
 
 void read_ahead_continue(const struct fetch_partition *p)

@@ -96,10 +96,11 @@ bool session_table_report(struct session_table *t, struct session_partition *p,
 {
     bool changed = !p->reported;
     if (changed) {
-        p->start = p->end = -1;
+        p->start = p->end = p->stable = -1;
     }
     changed |= update_offset(&p->start, result->log_start_offset);
     changed |= update_offset(&p->end, result->high_watermark);
+    changed |= update_offset(&p->stable, result->last_stable_offset);
     p->reported = result->error_code == 0 && result->preferred_read_replica < 0;
     /* A new high watermark alone must not cost a partition its turn. */
     if (result->records.len > 0) {

@@ -22,6 +22,7 @@ struct session_partition {
     int32_t index, max_bytes;
     int64_t offset;
     int64_t start, end; /* the log start offset and the high watermark, if `reported` */
+    int64_t stable;     /* the last stable offset, if `reported` */
     bool reported;
     struct session_partition **parked_at; /* NULL while the partition is active */
     TAILQ_ENTRY(session_partition) link;

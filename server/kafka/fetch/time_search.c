@@ -39,6 +39,7 @@ static void on_scanned(struct partition_read *read, struct partition_records *re
             t->timestamp_ms = r.timestamp_ms;
         }
     }
+    read->offset = max_u64(read->offset, result->filtered_to);
     int code = result->records.damaged ? SLUICE_E_CORRUPT : result->code;
     if (code != 0 || t->timestamp_ms >= t->time_ms) {
         t->cb(t, code);
@@ -94,6 +95,9 @@ static void on_shard_searched(struct partition_link *link, const struct front_sh
     if (reply->offset < reply->end_offset && t->base + reply->offset >= t->start) {
         t->offset = (int64_t)(t->base + reply->offset);
         t->timestamp_ms = reply->timestamp_ms;
+    }
+    if (!link->uncommitted && reply->unstable > 0 && t->base + reply->end_offset >= t->start) {
+        t->next_shard = UINT32_MAX; /* the partition's stable offset is in this shard */
     }
     search_shards(t);
 }

@@ -129,8 +129,9 @@ static void on_position(const struct front_shard_result *result, void *user)
         const Sluice__PositionReply *m = (const Sluice__PositionReply *)result->reply;
         row->records_behind += m->end_offset - min_u64(m->offset + m->absent, m->end_offset);
         row->millis_behind = max_u64(row->millis_behind, m->millis_behind);
-        row->end_offset = m->end_offset > 0 ? probe->base + m->end_offset : probe->empty_end;
-        row->lag_known = probe->next == 0;
+        row->end_offset =
+            m->end_offset + m->unstable > 0 ? probe->base + m->end_offset : probe->empty_end;
+        row->lag_known = probe->next == 0 || m->unstable > 0; /* lag ends at the stable offset */
         if (!row->lag_known) {
             send_probe(probe, probe->next);
         }

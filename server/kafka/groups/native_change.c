@@ -241,7 +241,8 @@ static void find_next_offset(struct kafka_group_change *c)
     }
     const struct kafka_offsets_request request = {.stream_id = c->stream_ids[c->topic],
                                                   .partition = current_partition(c),
-                                                  .kind = KAFKA_OFFSETS_RANGE};
+                                                  .kind = KAFKA_OFFSETS_RANGE,
+                                                  .stable = true};
     kafka_offsets_query(c->request->home, c->exchange.client, &request, on_offsets, c);
 }
 
