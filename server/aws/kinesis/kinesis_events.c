@@ -120,6 +120,7 @@ struct gathering {
     void *scratch;
     size_t scratch_size;
     uint64_t bytes, last_ms;
+    uint64_t end_offset; /* of the last batch */
     unsigned records;
     bool full;
 };
@@ -153,6 +154,7 @@ static bool gather_batch(struct subscriber *s, struct push *p, struct gathering 
         g->records++;
         s->next_offset = r.offset + 1;
     }
+    g->end_offset = batch_header_end(&br.header);
     p->pos += got == 0 ? len : 0;
     if (br.header.codec != BATCH_PLAIN && s->call->format == AWS_CBOR) {
         struct kept_memory *k = xcalloc(1, sizeof *k);
@@ -162,6 +164,20 @@ static bool gather_batch(struct subscriber *s, struct push *p, struct gathering 
         g->scratch_size = 0;
     }
     return got >= 0;
+}
+
+static bool empty_event(struct subscriber *s, uint64_t millis_behind)
+{
+    struct aws_writer w;
+    event_begin(s, &w);
+    aws_write_key(&w, "Records");
+    aws_write_list(&w);
+    aws_write_list_end(&w);
+    continuation(s, &w, 0);
+    aws_member_write_integer(&w, "MillisBehindLatest", (int64_t)millis_behind);
+    kinesis_measured_event(s->k, s->stream_id, s->consumer_id, 0, 0, millis_behind);
+    aws_write_object_end(&w);
+    return event_send(s, &w, NULL, NULL, AWS_E_NONE);
 }
 
 /* The next records of a push, as many as fit into one event. False: damaged, or no memory. */
@@ -179,7 +195,9 @@ static bool records_event(struct subscriber *s, struct push *p)
     if (!sound || g.records == 0) {
         aws_writer_deinit(&g.w);
         kept_free(g.kept);
-        return sound;
+        /* A long gap has no heartbeats, and a new subscription must not start before it again. */
+        s->next_offset = max_u64(s->next_offset, g.end_offset);
+        return sound && empty_event(s, p->millis_behind);
     }
     aws_write_list_end(&g.w);
     continuation(s, &g.w, g.last_ms);
@@ -189,20 +207,6 @@ static bool records_event(struct subscriber *s, struct push *p)
     aws_write_object_end(&g.w);
     s->k->metrics.pushed_records_total += g.records;
     return event_send(s, &g.w, p, g.kept, AWS_E_NONE);
-}
-
-static bool empty_event(struct subscriber *s, uint64_t millis_behind)
-{
-    struct aws_writer w;
-    event_begin(s, &w);
-    aws_write_key(&w, "Records");
-    aws_write_list(&w);
-    aws_write_list_end(&w);
-    continuation(s, &w, 0);
-    aws_member_write_integer(&w, "MillisBehindLatest", (int64_t)millis_behind);
-    kinesis_measured_event(s->k, s->stream_id, s->consumer_id, 0, 0, millis_behind);
-    aws_write_object_end(&w);
-    return event_send(s, &w, NULL, NULL, AWS_E_NONE);
 }
 
 bool events_write_push(struct subscriber *s)

@@ -366,7 +366,7 @@ static void fetched(struct sluice_fetched *f, void *user)
         call_release(c);
         return;
     }
-    if (f->code != 0 && g->records == 0) {
+    if (f->code != 0 && g->rounds == 1) {
         get_fail(g, f->code, f->message);
         return;
     }
@@ -400,7 +400,7 @@ static void fetched(struct sluice_fetched *f, void *user)
         sound = write_batch(g, f->data + pos, len, f->shard_created_s, &referred);
         pos += len;
     }
-    if (!g->full && g->next < f->next_offset) { /* compaction has removed the records between */
+    if (!g->full && g->next < f->next_offset) { /* the records between are compacted or aborted */
         g->next = f->next_offset;
         g->it.previous_ms = f->previous_ms;
     }

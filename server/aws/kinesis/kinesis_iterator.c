@@ -107,6 +107,8 @@ static void resolve(struct iterate *g, int64_t time_ms)
     m.kind = g->from == AT_TIMESTAMP ? SLUICE__POSITION__KIND__AT_TIME : SLUICE__POSITION__KIND__LATEST;
     m.time_ms = time_ms > 0 ? (uint64_t)time_ms : 0;
     m.shared = true;
+    /* A put returns its sequence number even if an open transaction still hides the record. */
+    m.uncommitted = g->from != LATEST && g->from != AT_TIMESTAMP;
     m.accepts = BATCH_ACCEPTS_SPARSE;
     const struct sluice_call_options o = {.timeout_ms = CALL_NATIVE_MS, .stream = g->stream, .shard = g->it.shard, .no_throttle_wait = true};
     call_hold(c);

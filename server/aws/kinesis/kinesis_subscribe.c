@@ -297,7 +297,8 @@ static bool position_of(struct call *c, const struct map_shard *shard, struct sl
         return bad(c, "the SequenceNumber does not belong to this shard.");
     }
     if (q.offset == SEQNO_OFFSET_MAX) { /* EndingSequenceNumber of a closed shard */
-        at->kind = SLUICE_LATEST;
+        at->kind = shard->ended ? SLUICE_AT_OFFSET : SLUICE_LATEST;
+        at->offset = shard->ended_offset;
         return !after || bad(c, "the SequenceNumber has reached the largest value of the shard.");
     }
     *at = (struct sluice_position){.kind = SLUICE_AT_OFFSET, .offset = after ? seqno_after(&q) : q.offset};
