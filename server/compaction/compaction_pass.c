@@ -213,7 +213,8 @@ static void copy_records(struct compactor *c, const struct compactor_view *v)
 
 static void start_copying(struct compactor *c)
 {
-    const struct copy_partition *p = new_partition(c);
+    struct copy_partition *p = new_partition(c);
+    p->newest_ms = max_u64(p->newest_ms, c->reader.aborted_ms);
     compaction_read_seek(c, p->start, p->end);
     if (c->removes_tombstones && committed_partition(c)->tombstones_below > p->start) {
         compaction_pin_ancestors(c, copy_records);

@@ -29,6 +29,12 @@ bool compaction_is_pinned(const struct compactor *c, const void *key, size_t len
            !key_index_supersedes(&pins->keys, key, len, offset + 1);
 }
 
+static void pin_all_keys(struct pinned_keys *pins, uint64_t offset)
+{
+    pins->overflow_offset = pins->overflowed ? min_u64(pins->overflow_offset, offset) : offset;
+    pins->overflowed = true;
+}
+
 static void pin_key(struct compactor *c, const void *key, size_t len, uint64_t offset)
 {
     struct pinned_keys *pins = &c->pins;
@@ -41,8 +47,7 @@ static void pin_key(struct compactor *c, const void *key, size_t len, uint64_t o
         c->lane->node->memory->compaction_bytes += key_index_bytes(&pins->keys);
     }
     if (!key_index_put(&pins->keys, key, len, offset + 1)) {
-        pins->overflowed = true;
-        pins->overflow_offset = offset;
+        pin_all_keys(pins, offset);
     }
 }
 
@@ -113,16 +118,19 @@ static void on_ancestor_fetched(struct partition_link *link, const struct front_
             compaction_pin_record(c, &record, c->pins.descendant_base);
         }
     }
-    int code = r->code != 0                                                    ? r->code
-               : records.damaged                                               ? SLUICE_E_CORRUPT
-               : reply->closed || reply->next_offset > c->pins.ancestor_offset ? 0
-                                                                               : SLUICE_E_STALE;
+    if (r->code == 0 && reply->unstable > 0) { /* any key may still get a value there (X10) */
+        pin_all_keys(&c->pins, c->pins.descendant_base);
+    }
+    bool done = (r->code == 0 && reply->closed) ||
+                (c->pins.overflowed && c->pins.overflow_offset <= c->pins.descendant_base);
+    int code = r->code != 0                                           ? r->code
+               : records.damaged                                      ? SLUICE_E_CORRUPT
+               : done || reply->next_offset > c->pins.ancestor_offset ? 0
+                                                                      : SLUICE_E_STALE;
     if (code != 0) {
         compactor_retry(c, "read the keys of a parent shard", code);
         return;
     }
-    bool done =
-        reply->closed || (c->pins.overflowed && c->pins.overflow_offset <= c->pins.descendant_base);
     c->next_shard += done;
     c->pins.ancestor_offset = done ? 0 : reply->next_offset;
     compactor_next(c, read_ancestor);

@@ -38,15 +38,17 @@ static void plan_deletion(struct compactor *c, uint64_t first)
 /* Estimates the stored size of `count` of the shard's records. */
 static uint64_t stored_bytes_of(const Sluice__PositionReply *shard, uint64_t count)
 {
-    double share = (double)count / (double)max_u64(shard->end_offset - shard->first_offset, 1);
+    uint64_t records = shard->end_offset + shard->unstable - shard->first_offset;
+    double share = (double)count / (double)max_u64(records, 1);
     return (uint64_t)((double)shard->stored_bytes * share);
 }
 
+/* Records from the stable offset on count as young, and so do those of later shards (X10). */
 static void plan_compaction(struct compactor *c, const Sluice__PositionReply *reply)
 {
     struct compaction_goal *goal = &c->goals[c->slot];
     struct partition_survey *survey = &c->survey;
-    uint64_t base = survey->base, end = base + reply->end_offset;
+    uint64_t base = survey->base, end = base + reply->end_offset + reply->unstable;
     uint64_t from = min_u64(max_u64(goal->end, base + reply->first_offset), end), to = from;
     if (c->compacts && !survey->has_young) {
         to = max_u64(from, base + reply->offset);

@@ -31,6 +31,7 @@ void compaction_read_seek(struct compactor *c, uint64_t from, uint64_t end)
 static int visit_batch(struct compactor *c, struct stored_records *records)
 {
     struct compaction_reader *reader = &c->reader;
+    const struct batch_header *h = &records->reader.header;
     struct stored_record r;
     while (stored_records_next_in_batch(records, &r)) {
         reader->offset = r.offset;
@@ -41,7 +42,10 @@ static int visit_batch(struct compactor *c, struct stored_records *records)
         reader->offset++;
     }
     if (records->in_copy && !records->damaged) {
-        reader->position = batch_header_end(&records->reader.header);
+        reader->position = batch_header_end(h);
+    } else if (h->record_count == 0) { /* the records are aborted */
+        reader->offset = min_u64(records->base + batch_header_end(h), reader->end);
+        reader->aborted_ms = h->time_ms;
     }
     return 0;
 }
@@ -72,7 +76,7 @@ static void send_fetch(struct compactor *c, Sluice__Fetch *m, const struct map_s
     m->stream_id = shard_stream_id(shard);
     m->shard = shard->shard;
     m->max_bytes = READ_BYTES;
-    m->accepts = BATCH_ACCEPTS_ZSTD | BATCH_ACCEPTS_SOURCE_CODEC;
+    m->accepts |= BATCH_ACCEPTS_ZSTD | BATCH_ACCEPTS_SOURCE_CODEC;
     const struct front_shard_request request = {
         .kind = FRAME_FETCH,
         .message = &m->base,
@@ -155,6 +159,7 @@ static void read_source(struct compactor *c)
     }
     reader->base = shard->base;
     m.from_horizon = m.log_only = true;
+    m.accepts = BATCH_ACCEPTS_SPARSE;
     send_fetch(c, &m, shard, on_source_fetched);
 }
 

@@ -64,8 +64,9 @@ struct record_handler {
 
 struct compaction_reader {
     uint64_t offset, end;
-    uint64_t position; /* in the copy: no record at or after `offset` is before it */
-    uint64_t base;     /* of the source's shard that is being read */
+    uint64_t position;   /* in the copy: no record at or after `offset` is before it */
+    uint64_t base;       /* of the source's shard that is being read */
+    uint64_t aborted_ms; /* arrival time of the last aborted record that it has passed, or 0 */
     bool from_leader;
     const struct record_handler *handler;
 };
