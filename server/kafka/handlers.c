@@ -34,6 +34,7 @@ static const kafka_handler handlers[KAFKA_API_COUNT] = {
     [KAFKA_INDEX_LIST_GROUPS] = kafka_handle_list_groups,
     [KAFKA_INDEX_DELETE_GROUPS] = kafka_handle_delete_groups,
     [KAFKA_INDEX_OFFSET_COMMIT] = kafka_handle_offset_commit,
+    [KAFKA_INDEX_TXN_OFFSET_COMMIT] = kafka_handle_txn_offset_commit,
     [KAFKA_INDEX_OFFSET_FETCH] = kafka_handle_offset_fetch,
     [KAFKA_INDEX_OFFSET_DELETE] = kafka_handle_offset_delete,
     [KAFKA_INDEX_CONSUMER_GROUP_HEARTBEAT] = kafka_handle_consumer_group_heartbeat,

@@ -86,13 +86,17 @@ static bool table_fits(const struct kafka_groups *t, size_t bytes, bool uses_res
            t->bytes + bytes <= (uses_reserve ? KAFKA_TABLE_BYTES_MAX : UNRESERVED_BYTES);
 }
 
+bool kafka_group_fits_reserve(const struct kafka_group *g, size_t bytes)
+{
+    return table_fits(g->table, bytes, true) && kafka_group_fits_share(g, bytes, true);
+}
+
 bool kafka_group_fits(const struct kafka_group *g, size_t old_bytes, size_t new_bytes)
 {
     size_t bytes = g->bytes + new_bytes - old_bytes;
     size_t growth = max_u64(storage_cost(g, bytes), g->charged_bytes) - g->charged_bytes;
     return new_bytes <= old_bytes ||
-           (bytes <= KAFKA_GROUP_BYTES_MAX && table_fits(g->table, growth, true) &&
-            kafka_group_fits_share(g, growth, true));
+           (bytes <= KAFKA_GROUP_BYTES_MAX && kafka_group_fits_reserve(g, growth));
 }
 
 static bool can_guarantee_more(const struct kafka_groups *t)
@@ -141,7 +145,7 @@ bool kafka_group_is_provisional(const struct kafka_group *g)
 static bool is_evictable(const struct kafka_group *g)
 {
     bool may_be_running = g->protocol_type[0] == '\0' && kafka_group_is_live(g);
-    return g->members.n + g->pending.n == 0 &&
+    return !kafka_group_is_in_use(g) &&
            (g->offset_bytes == 0 || (kafka_group_is_provisional(g) && !may_be_running));
 }
 

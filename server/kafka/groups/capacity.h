@@ -4,6 +4,8 @@
 
 #include "server/kafka/groups/group.h"
 
+/* Returns true if the group may take `bytes` more for its members or its pending offsets. */
+bool kafka_group_fits_reserve(const struct kafka_group *g, size_t bytes);
 /* Returns true if a part of the group's members or assignments may change its size. */
 bool kafka_group_fits(const struct kafka_group *g, size_t old_bytes, size_t new_bytes);
 void kafka_group_resize(struct kafka_group *g, size_t old_bytes, size_t new_bytes);

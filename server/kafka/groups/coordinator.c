@@ -60,7 +60,11 @@ static void reject_waiting(struct kafka_coordinator *c, int code)
         struct kafka_coordinator_request *q = pop_waiting(c);
         STAILQ_INSERT_TAIL(&all, &q->op, next);
     }
-    STAILQ_CONCAT(&all, &c->held);
+    while (!STAILQ_EMPTY(&c->held)) {
+        struct kafka_coordinator_request *q = pop_request(&c->held);
+        fair_pool_release(&c->queued, q->queue_share, 1);
+        STAILQ_INSERT_TAIL(&all, &q->op, next);
+    }
     reply_to_all(c, &all, code);
 }
 
@@ -345,7 +349,6 @@ void kafka_coordinators_tick(struct lane *l)
 static void enqueue(struct kafka_coordinator *c, struct kafka_coordinator_request *q)
 {
     const struct tenant tenant = tenant_of_caller(q->native->caller);
-    q->queue_share = fair_pool_take(&c->queued, &tenant, 1);
     fair_queue_push(&c->waiting, &q->turn, &tenant);
     start_batch(c);
 }
@@ -359,6 +362,7 @@ void kafka_coordinator_resume(struct kafka_coordinator_request *q)
 static void admit(struct kafka_coordinator *c, struct kafka_coordinator_request *q)
 {
     const struct tenant tenant = tenant_of_caller(q->native->caller);
+    q->queue_share = fair_pool_take(&c->queued, &tenant, 1);
     q->bytes_share = fair_pool_take(&c->request_bytes, &tenant, q->native->message_len);
     if (c->kind->hold != NULL && c->kind->hold(q)) {
         STAILQ_INSERT_TAIL(&c->held, &q->op, next);

@@ -5,6 +5,7 @@
 #include "server/kafka/groups/items.h"
 #include "server/kafka/groups/lag.h"
 #include "server/kafka/groups/offsets.h"
+#include "server/kafka/groups/participant.h"
 #include "server/kafka/groups/requests.h"
 #include "server/kafka/groups/shares.h"
 #include "server/kafka/groups/summary.h"
@@ -21,6 +22,7 @@ struct kafka_group_coordinator {
     struct kafka_groups *table; /* NULL: not loaded */
     struct kafka_group_pools pools;
     struct kafka_event_log events;
+    struct kafka_group_participant participant;
     struct kafka_lag_run *lag; /* the periodic measurement */
     unsigned n_measuring;      /* queries that wait for their lag */
 };
@@ -35,6 +37,7 @@ static struct kafka_group_coordinator *groups_of(struct kafka_coordinator *loop)
 static void init_groups(struct kafka_coordinator *loop)
 {
     groups_of(loop)->events.lane = loop->shard->lane;
+    groups_of(loop)->participant.loop = loop;
     kafka_group_pools_init(&groups_of(loop)->pools, &loop->shard->lane->pools);
 }
 
@@ -62,6 +65,7 @@ static void unload_groups(struct kafka_coordinator *loop, struct kafka_group_ops
     struct kafka_group_coordinator *c = groups_of(loop);
     kafka_lag_cancel(c->lag);
     c->lag = NULL;
+    kafka_participant_cancel_checks(&c->participant);
     kafka_groups_free(c->table, abandoned);
     c->table = NULL;
 }
@@ -79,6 +83,7 @@ static void prepare_groups(struct kafka_coordinator *loop)
 static struct kafka_group_list collect_groups(struct kafka_coordinator *loop, bool expiry_due)
 {
     struct kafka_groups *t = groups_of(loop)->table;
+    kafka_participant_abort_orphans(&groups_of(loop)->participant, t);
     /* Timeouts come last, so that a slow batch does not expel members whose heartbeats waited. */
     if (t->deadline_ms <= t->now_ms) {
         kafka_groups_tick(t);
@@ -108,6 +113,7 @@ static void on_periodic_lag(void *arg)
 static void tick_groups(struct kafka_coordinator *loop)
 {
     struct kafka_group_coordinator *c = groups_of(loop);
+    kafka_participant_check(&c->participant, c->table);
     if (c->lag == NULL) {
         c->lag = kafka_lag_start(&(struct kafka_lag_options){.lane = loop->shard->lane,
                                                              .table = c->table,
@@ -126,7 +132,7 @@ static void on_query_lag(void *arg)
     kafka_coordinator_resume(q);
 }
 
-static bool hold_group_request(struct kafka_coordinator_request *q)
+static bool measure_query_lag(struct kafka_coordinator_request *q)
 {
     struct kafka_group_coordinator *c = groups_of(q->coordinator);
     if (q->message->query == NULL || c->n_measuring >= MEASURING_MAX ||
@@ -146,6 +152,26 @@ static bool hold_group_request(struct kafka_coordinator_request *q)
 
 /* ---- requests ---- */
 
+static bool is_transactional_commit(const struct kafka_coordinator_request *q)
+{
+    return q->op.api != NULL && q->op.api->key == KAFKA_API_TXN_OFFSET_COMMIT;
+}
+
+static bool hold_group_request(struct kafka_coordinator_request *q)
+{
+    return is_transactional_commit(q)
+               ? kafka_participant_join(&groups_of(q->coordinator)->participant, q)
+               : measure_query_lag(q);
+}
+
+static bool may_use_transaction(const struct kafka_coordinator_request *q)
+{
+    const struct kafka_txn_offset_commit_request *commit = q->op.request;
+    const char *id = commit->transactional_id;
+    return transactional_id_is_valid(id, strlen(id)) &&
+           kafka_group_allows(&q->caller, KAFKA_TRANSACTION_USE, id);
+}
+
 static int validate_group_request(struct kafka_coordinator_request *q)
 {
     const Sluice__KafkaGroups *query = q->message->query;
@@ -153,6 +179,12 @@ static int validate_group_request(struct kafka_coordinator_request *q)
         bool allowed = query->group[0] == '\0' ||
                        kafka_group_allows(&q->caller, KAFKA_GROUP_DESCRIBE, query->group);
         return allowed ? 0 : SLUICE_E_DENIED;
+    }
+    if (q->message->step != NULL && q->message->step->kind == SLUICE__TRANSACTION_STEP__KIND__END) {
+        return 0;
+    }
+    if (is_transactional_commit(q) && !may_use_transaction(q)) {
+        return SLUICE_E_DENIED;
     }
     if (q->op.api == NULL || kafka_group_request_name(q->op.api, q->op.request) == NULL) {
         return SLUICE_E_PROTOCOL;
@@ -183,6 +215,11 @@ static void apply_group_request(struct kafka_coordinator_request *q)
         apply_query(q, t);
         return;
     }
+    if (q->message->step != NULL) {
+        kafka_participant_end(&groups_of(q->coordinator)->participant, t, q);
+        return;
+    }
+    kafka_participant_close_join(q);
     q->op.access_version = l->access != NULL ? access_version(l->access) : 0;
     kafka_groups_apply(t, &q->op);
 }
@@ -205,6 +242,7 @@ static void release_group_request(struct kafka_coordinator_request *q, int code)
 {
     groups_of(q->coordinator)->n_measuring -= q->lag != NULL;
     kafka_lag_cancel(q->lag);
+    kafka_participant_close_join(q);
     audit_deletion(q, code);
 }
 

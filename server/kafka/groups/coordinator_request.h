@@ -22,6 +22,7 @@ struct kafka_coordinator_request {
     /* The coordinator's fields. */
     struct kafka_coordinator *coordinator;
     struct kafka_lag_run *lag;
+    struct kafka_group_join *join;
     struct fair_entry turn;
     struct fair_share *queue_share, *bytes_share;
 };

@@ -49,6 +49,11 @@ bool kafka_group_is_live(const struct kafka_group *g)
     return g->members.n > 0 || g->active_ms + KAFKA_UNUSED_GROUP_RETENTION_MS > g->table->wall_ms;
 }
 
+bool kafka_group_is_in_use(const struct kafka_group *g)
+{
+    return g->members.n + g->pending.n + g->transactions.n > 0;
+}
+
 void kafka_group_report(const struct kafka_group *g, enum kafka_group_event event,
                         const char *topic)
 {

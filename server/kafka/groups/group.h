@@ -104,6 +104,10 @@ struct kafka_group {
     struct kafka_group_list offsets; /* by topic and partition */
     struct kafka_group_list parked;  /* likewise: those of deleted topics that may be restored */
 
+    /* For pending_offsets.h. Both count in offset_bytes. */
+    struct kafka_group_list transactions;    /* by number */
+    struct kafka_group_list pending_offsets; /* by topic, partition and number */
+
     /* The classic protocol. */
     enum kafka_classic_state state;
     struct kafka_member *leader;
@@ -159,7 +163,9 @@ struct kafka_group *kafka_group_open(struct kafka_groups *t, const char *name);
 bool kafka_group_is_new(const struct kafka_group *g);
 /* Returns true if the group has members, or has recently had members or a commit. */
 bool kafka_group_is_live(const struct kafka_group *g);
-/* Deletes a group without members, and its offsets. */
+/* Returns true if a member, an issued member id or a transaction prevents expiry and eviction. */
+bool kafka_group_is_in_use(const struct kafka_group *g);
+/* Deletes a group without members, and its committed and pending offsets. */
 void kafka_group_delete(struct kafka_group *g);
 void kafka_group_report(const struct kafka_group *g, enum kafka_group_event event,
                         const char *topic);

@@ -1,8 +1,10 @@
 /* The Kafka front's handlers for requests that name groups. */
 #include "server/kafka/groups/authorize.h"
 #include "server/kafka/groups/relay.h"
+#include "server/kafka/groups/requests.h"
 #include "server/kafka/handlers.h"
 #include "server/kafka/topic_lookup.h"
+#include "server/shard/transactions.h"
 
 enum { FETCH_HAS_ERROR_VERSION = 2, FETCH_LISTS_GROUPS_VERSION = 8 };
 
@@ -208,7 +210,7 @@ void kafka_handle_offset_fetch(struct kafka_call *call)
     kafka_relay_start(call, plan);
 }
 
-/* ---- OffsetCommit and OffsetDelete ---- */
+/* ---- OffsetCommit, TxnOffsetCommit and OffsetDelete ---- */
 
 static struct kafka_relay_plan plan_with_topics(struct kafka_call *call, int32_t n)
 {
@@ -220,6 +222,38 @@ static struct kafka_relay_plan plan_with_topics(struct kafka_call *call, int32_t
 void kafka_handle_offset_commit(struct kafka_call *call)
 {
     const struct kafka_offset_commit_request *q = call->request;
+    struct kafka_relay_plan plan = plan_with_topics(call, q->n_topics);
+    for (int32_t i = 0; i < q->n_topics; i++) {
+        plan.topics[i].name = q->topics[i].name;
+        for (int32_t k = 0; k < q->topics[i].n_partitions; k++) {
+            kafka_topic_name_partition(&plan.topics[i], q->topics[i].partitions[k].partition_index);
+        }
+    }
+    kafka_relay_start(call, plan);
+}
+
+static int16_t check_transactional_id(struct kafka_call *call, const char *id)
+{
+    const struct kafka_group_caller caller = {call->lane, call->caller, call->account};
+    if (!transactional_id_is_valid(id, strlen(id))) {
+        return KAFKA_E_INVALID_REQUEST;
+    }
+    if (!kafka_group_allows(&caller, KAFKA_TRANSACTION_USE, id)) {
+        return KAFKA_E_TRANSACTIONAL_ID_AUTHORIZATION_FAILED;
+    }
+    return call->lane->map->level < FEATURE_LEVEL_TRANSACTIONS ? KAFKA_E_COORDINATOR_NOT_AVAILABLE
+                                                               : 0;
+}
+
+void kafka_handle_txn_offset_commit(struct kafka_call *call)
+{
+    const struct kafka_txn_offset_commit_request *q = call->request;
+    int16_t error = check_transactional_id(call, q->transactional_id);
+    if (error != 0) {
+        kafka_group_response_fail(call->api, q, call->response, &call->arena, error);
+        kafka_call_respond(call);
+        return;
+    }
     struct kafka_relay_plan plan = plan_with_topics(call, q->n_topics);
     for (int32_t i = 0; i < q->n_topics; i++) {
         plan.topics[i].name = q->topics[i].name;

@@ -8,8 +8,10 @@
 #include "server/kafka/groups/consumer.h"
 #include "server/kafka/groups/group_format.h"
 #include "server/kafka/groups/offsets.h"
+#include "server/shard/transactions.h"
 
-enum { OFFSET_VERSION = 1, KEY_GROUP = 'g', KEY_OFFSET = 'o' };
+enum { OFFSET_VERSION = 1, TRANSACTION_VERSION = 1 };
+enum { KEY_GROUP = 'g', KEY_OFFSET = 'o', KEY_TRANSACTION = 't' };
 
 /* ---- writing ---- */
 
@@ -35,13 +37,35 @@ static struct out_buffer *add_piece(struct kafka_group_list *writes, size_t firs
     return &w->value;
 }
 
-static struct out_buffer *add_offset(struct kafka_group_list *writes, const struct kafka_group *g,
-                                     const struct kafka_group_offset *o)
+static struct out_buffer *end_offset_key(struct kafka_group_write *w,
+                                         const struct kafka_group_offset *o)
 {
-    struct kafka_group_write *w = add_write(writes, KEY_OFFSET, g);
     out_bytes(&w->key, o->topic, strlen(o->topic) + 1);
     out_u32(&w->key, htobe32(o->partition));
     return &w->value;
+}
+
+static struct out_buffer *add_offset(struct kafka_group_list *writes, const struct kafka_group *g,
+                                     const struct kafka_group_offset *o)
+{
+    return end_offset_key(add_write(writes, KEY_OFFSET, g), o);
+}
+
+static struct kafka_group_write *add_transaction(struct kafka_group_list *writes,
+                                                 const struct kafka_group *g,
+                                                 const struct kafka_group_transaction *x)
+{
+    struct kafka_group_write *w = add_write(writes, KEY_TRANSACTION, g);
+    out_u64(&w->key, htobe64(x->number));
+    return w;
+}
+
+static struct out_buffer *add_pending(struct kafka_group_list *writes, const struct kafka_group *g,
+                                      const struct kafka_pending_offset *p)
+{
+    struct kafka_group_write *w = add_transaction(writes, g, p->transaction);
+    out_u64(&w->key, htobe64(p->number));
+    return end_offset_key(w, &p->offset);
 }
 
 void kafka_group_items_remove(const struct kafka_group *g)
@@ -69,6 +93,109 @@ static void encode_offset(const struct kafka_group_offset *o, struct out_buffer 
     out_u64(out, o->topic_created_ms);
     out_u64(out, o->map_version);
     kafka_item_write_bytes(out, o->metadata);
+}
+
+static void encode_transaction(const struct kafka_group_transaction *x, struct out_buffer *out)
+{
+    out_u8(out, TRANSACTION_VERSION);
+    out_u8(out, x->committed);
+    out_i64(out, x->producer_id);
+    out_u64(out, x->serial);
+    out_u16(out, x->epoch);
+    out_u64(out, x->began_ms);
+    kafka_item_write_string(out, x->id);
+}
+
+static void hold_bytes(struct kafka_groups *t, size_t bytes)
+{
+    t->bytes += bytes;
+    t->late_bytes += bytes;
+}
+
+void kafka_group_items_remove_pending(const struct kafka_group *g,
+                                      const struct kafka_pending_offset *p, size_t bytes)
+{
+    add_pending(&g->table->late_removals, g, p);
+    hold_bytes(g->table, bytes);
+}
+
+void kafka_group_items_remove_transaction(const struct kafka_group *g,
+                                          const struct kafka_group_transaction *x, size_t bytes)
+{
+    if (x->committed) {
+        encode_transaction(x, &add_transaction(&g->table->decisions, g, x)->value);
+    }
+    add_transaction(&g->table->late_removals, g, x);
+    hold_bytes(g->table, bytes);
+}
+
+static void write_transactions(const struct kafka_group *g, struct kafka_group_list *writes)
+{
+    for (size_t i = 0; i < g->transactions.n; i++) {
+        struct kafka_group_transaction *x = g->transactions.at[i];
+        if (!x->stored) {
+            encode_transaction(x, &add_transaction(writes, g, x)->value);
+            x->stored = true;
+        }
+    }
+    for (size_t i = 0; i < g->pending_offsets.n; i++) {
+        struct kafka_pending_offset *p = g->pending_offsets.at[i];
+        if (!p->offset.stored) {
+            encode_offset(&p->offset, add_pending(writes, g, p));
+            p->offset.stored = true;
+        }
+    }
+}
+
+/* Returns the number of atomic writes that start at `first`, and adds their size to *bytes. */
+static size_t measure_atomic_writes(const struct kafka_group_list *writes, size_t first,
+                                    size_t *bytes)
+{
+    size_t n = 0;
+    for (; first + n < writes->n; n++) {
+        const struct kafka_group_write *w = writes->at[first + n];
+        if (n > 0 && !w->same_entry) {
+            break;
+        }
+        *bytes += KAFKA_ITEM_COST + w->key.len + w->value.len;
+    }
+    return n;
+}
+
+static size_t count_entry_writes(const struct kafka_group_list *writes, size_t first)
+{
+    size_t bytes = 0, n = measure_atomic_writes(writes, first, &bytes);
+    sluice_assert(n <= ITEMS_WRITES_MAX);
+    while (first + n < writes->n &&
+           !((const struct kafka_group_write *)writes->at[first + n])->new_entry) {
+        size_t more = measure_atomic_writes(writes, first + n, &bytes);
+        if (n + more > ITEMS_WRITES_MAX || bytes > ITEMS_ENTRY_MAX) {
+            break;
+        }
+        n += more;
+    }
+    return n;
+}
+
+static void move_writes(struct kafka_group_list *to, struct kafka_group_list *from)
+{
+    for (size_t i = 0; i < from->n; i++) {
+        kafka_group_list_append(to, from->at[i]);
+    }
+    free(from->at);
+    *from = (struct kafka_group_list){0};
+}
+
+/* If a batch takes several entries, its commits are stored first. The next coordinator can then
+ * complete them, so that no reader sees a part of a transaction's offsets. */
+static void prepend_decisions(struct kafka_groups *t, struct kafka_group_list *writes)
+{
+    if (t->decisions.n > 0 && count_entry_writes(writes, 0) < writes->n) {
+        ((struct kafka_group_write *)writes->at[0])->new_entry = true;
+        move_writes(&t->decisions, writes);
+        move_writes(writes, &t->decisions);
+    }
+    kafka_group_writes_free(&t->decisions);
 }
 
 /* Comparing with the stored bytes cannot miss a change, as flags for each page could. */
@@ -114,42 +241,23 @@ struct kafka_group_list kafka_groups_collect_writes(struct kafka_groups *t)
                 o->stored = true;
             }
         }
+        write_transactions(g, &writes);
     }
     t->changed.n = 0;
     if (writes.n > removals) {
         ((struct kafka_group_write *)writes.at[removals])->new_entry = true;
     }
+    move_writes(&writes, &t->late_removals);
+    t->bytes -= t->late_bytes;
+    t->late_bytes = 0;
+    prepend_decisions(t, &writes);
     return writes;
-}
-
-/* Returns the number of atomic writes that start at `first`, and adds their size to *bytes. */
-static size_t measure_atomic_writes(const struct kafka_group_list *writes, size_t first,
-                                    size_t *bytes)
-{
-    size_t n = 0;
-    for (; first + n < writes->n; n++) {
-        const struct kafka_group_write *w = writes->at[first + n];
-        if (n > 0 && !w->same_entry) {
-            break;
-        }
-        *bytes += KAFKA_ITEM_COST + w->key.len + w->value.len;
-    }
-    return n;
 }
 
 size_t kafka_group_writes_entry(const struct kafka_group_list *writes, size_t first,
                                 struct item_write entry[ITEMS_WRITES_MAX])
 {
-    size_t bytes = 0, n = measure_atomic_writes(writes, first, &bytes);
-    sluice_assert(n <= ITEMS_WRITES_MAX);
-    while (first + n < writes->n &&
-           !((const struct kafka_group_write *)writes->at[first + n])->new_entry) {
-        size_t more = measure_atomic_writes(writes, first + n, &bytes);
-        if (n + more > ITEMS_WRITES_MAX || bytes > ITEMS_ENTRY_MAX) {
-            break;
-        }
-        n += more;
-    }
+    size_t n = count_entry_writes(writes, first);
     for (size_t i = 0; i < n; i++) {
         const struct kafka_group_write *w = writes->at[first + i];
         entry[i] = (struct item_write){.op = w->value.len > 0 ? ITEM_PUT : ITEM_REMOVE,
@@ -215,7 +323,8 @@ static const char *read_key_name(struct cursor *key, size_t max)
     return name != NULL ? name : "";
 }
 
-static bool load_offset(struct kafka_group *g, struct cursor *key, const struct item *item)
+/* Marks the key as bad if the item is malformed. */
+static struct kafka_group_offset decode_offset(struct cursor *key, const struct item *item)
 {
     struct cursor c = {.p = item->value, .left = item->value_len};
     struct kafka_group_offset o = {.topic = read_key_name(key, NAME_MAX_LEN), .stored = true};
@@ -229,12 +338,67 @@ static bool load_offset(struct kafka_group *g, struct cursor *key, const struct 
     o.topic_created_ms = cursor_u64(&c);
     o.map_version = cursor_u64(&c);
     o.metadata = kafka_item_read_bytes(&c);
-    if (g == NULL || !known || c.bad || c.left > 0 || o.partition >= KAFKA_ELEMENTS_MAX ||
-        o.metadata.len > KAFKA_GROUP_METADATA_MAX) {
+    key->bad |= !known || c.bad || c.left > 0 || o.partition >= KAFKA_ELEMENTS_MAX ||
+                o.metadata.len > KAFKA_GROUP_METADATA_MAX;
+    return o;
+}
+
+static bool load_offset(struct kafka_group *g, struct cursor *key, const struct item *item)
+{
+    const struct kafka_group_offset o = decode_offset(key, item);
+    if (g == NULL || key->bad) {
         return false;
     }
     kafka_group_offset_set(g, &o);
     g->active_ms = max_u64(g->active_ms, o.committed_ms);
+    return true;
+}
+
+static uint64_t load_number(struct kafka_groups *t, struct cursor *key)
+{
+    uint64_t number = be64toh(cursor_u64(key));
+    key->bad |= number == 0 || number > INT64_MAX;
+    t->last_number = max_u64(t->last_number, number);
+    return number;
+}
+
+static bool load_transaction(struct kafka_group *g, uint64_t number, const struct item *item)
+{
+    struct cursor c = {.p = item->value, .left = item->value_len};
+    struct kafka_group_transaction x = {.number = number, .stored = true};
+    bool known = cursor_u8(&c) == TRANSACTION_VERSION;
+    x.committed = cursor_bool(&c);
+    x.producer_id = cursor_i64(&c);
+    x.serial = cursor_u64(&c);
+    x.epoch = cursor_u16(&c);
+    x.began_ms = cursor_u64(&c);
+    x.id = kafka_item_read_string(&c);
+    if (!known || c.bad || c.left > 0 || !transactional_id_is_valid(x.id, strlen(x.id))) {
+        return false;
+    }
+    kafka_group_transaction_insert(g, &x);
+    g->active_ms = max_u64(g->active_ms, x.began_ms);
+    if (kafka_group_is_new(g)) { /* its deletion was interrupted */
+        kafka_group_mark_changed(g);
+    }
+    return true;
+}
+
+static bool load_transaction_item(struct kafka_group *g, struct cursor *key,
+                                  const struct item *item)
+{
+    const struct kafka_group_transaction *last =
+        g->transactions.n > 0 ? g->transactions.at[g->transactions.n - 1] : NULL;
+    uint64_t number = load_number(g->table, key);
+    if (key->left == 0) {
+        return (last == NULL || last->number < number) && load_transaction(g, number, item);
+    }
+    struct kafka_pending_offset p = {.transaction = last, .number = load_number(g->table, key)};
+    p.offset = decode_offset(key, item);
+    if (last == NULL || last->number != number || key->bad) {
+        return false;
+    }
+    kafka_pending_offset_insert(g, &p);
     return true;
 }
 
@@ -245,7 +409,11 @@ static bool load_item(struct kafka_groups *t, struct kafka_group **loading, cons
     bool ok = cursor_u8(&key) == '/';
     const char *name = read_key_name(&key, KAFKA_GROUP_NAME_MAX);
     if (kind == KEY_GROUP) {
-        ok = ok && load_piece(loading, kafka_group_open(t, name), &key, item);
+        ok =
+            ok && t->last_number == 0 && load_piece(loading, kafka_group_open(t, name), &key, item);
+    } else if (kind == KEY_TRANSACTION) {
+        ok = ok && finish_group(loading) &&
+             load_transaction_item(kafka_group_open(t, name), &key, item);
     } else {
         ok = ok && kind == KEY_OFFSET && finish_group(loading) &&
              load_offset(kafka_group_find(t, name), &key, item);

@@ -4,6 +4,8 @@
  *   "g/" group NUL | u8 chunk                                 up to 256 KiB of `group`
  *   "g/" group NUL | u8 section | big-endian u16 page | u8 chunk      likewise, from level 15 on
  *   "o/" group NUL | topic NUL | big-endian u32 partition     `offset`
+ *   "t/" group NUL | number                                   `transaction`, from level 15 on
+ *   the same | number | topic NUL | big-endian u32 partition  its pending `offset`
  *
  * A group is the concatenation of its values in the order of their keys. The sections (pieces.h)
  * only decide which values a change rewrites. Version 2 is written from feature level 15 on.
@@ -26,6 +28,9 @@
  *   offset    = u8 version 1 | i64 offset | i32 leader epoch | u64 committed ms
  *               | u32 first partitions | 16 bytes topic id | u64 topic created ms
  *               | u64 map version | bytes metadata
+ *   transaction = u8 version 1 | u8 committed | i64 producer | u64 serial | u16 epoch
+ *               | u64 began ms | string transactional id
+ *   number    = big-endian u64 that no other item of the table has; later items have higher ones
  *   member    = u16 index + 1, or 0 for none
  *   string    = u16 size with the NUL, or 0 for null | characters | NUL
  *   bytes     = u32 length | bytes
@@ -35,7 +40,7 @@
 #ifndef SLUICE_KAFKA_GROUPS_ITEMS_H
 #define SLUICE_KAFKA_GROUPS_ITEMS_H
 
-#include "server/kafka/groups/group.h"
+#include "server/kafka/groups/pending_offsets.h"
 #include "server/shard/items.h"
 
 struct kafka_group_write {
@@ -62,5 +67,10 @@ bool kafka_groups_load(struct kafka_groups *t, bool (*next)(void *arg, struct it
 void kafka_group_items_remove(const struct kafka_group *g);
 void kafka_group_items_remove_offset(const struct kafka_group *g,
                                      const struct kafka_group_offset *o);
+/* These removals follow all other writes, so their `bytes` stay in use until then. */
+void kafka_group_items_remove_pending(const struct kafka_group *g,
+                                      const struct kafka_pending_offset *p, size_t bytes);
+void kafka_group_items_remove_transaction(const struct kafka_group *g,
+                                          const struct kafka_group_transaction *x, size_t bytes);
 
 #endif

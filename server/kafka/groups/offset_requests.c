@@ -1,8 +1,9 @@
-/* OffsetCommit, OffsetFetch and OffsetDelete. */
+/* OffsetCommit, TxnOffsetCommit, OffsetFetch and OffsetDelete. */
 #include "server/kafka/groups/classic.h"
 #include "server/kafka/groups/consumer.h"
 #include "server/kafka/groups/mixed.h"
 #include "server/kafka/groups/offsets.h"
+#include "server/kafka/groups/pending_offsets.h"
 #include "server/kafka/groups/requests.h"
 #include "server/kafka/topic_lookup.h"
 
@@ -39,19 +40,23 @@ static bool has_owned_since_epoch(const struct kafka_group *g, const struct kafk
     return true;
 }
 
+static bool has_current_epoch(const struct kafka_group *g, const struct kafka_member *m,
+                              const struct kafka_offset_commit_request *q)
+{
+    int32_t epoch = q->generation_id_or_member_epoch;
+    return epoch == m->epoch || (epoch < m->epoch && has_owned_since_epoch(g, m, q));
+}
+
 static int16_t validate_consumer_commit(const struct kafka_group *g, const struct kafka_member *m,
                                         const struct kafka_group_op *op)
 {
-    const struct kafka_offset_commit_request *q = op->request;
-    int32_t epoch = q->generation_id_or_member_epoch;
     if (m == NULL) {
         return KAFKA_E_UNKNOWN_MEMBER_ID;
     }
     if (op->version < COMMIT_HAS_EPOCH_VERSION) {
         return KAFKA_E_UNSUPPORTED_VERSION;
     }
-    bool current = epoch == m->epoch || (epoch < m->epoch && has_owned_since_epoch(g, m, q));
-    return current ? 0 : KAFKA_E_STALE_MEMBER_EPOCH;
+    return has_current_epoch(g, m, op->request) ? 0 : KAFKA_E_STALE_MEMBER_EPOCH;
 }
 
 /* Only a current member may commit, or anyone without a generation if there is none (K8). */
@@ -77,13 +82,16 @@ static int16_t validate_commit(struct kafka_group *g, const struct kafka_group_o
     return error;
 }
 
+/* `transaction` is NULL for a plain commit. */
 static int16_t commit_partition(struct kafka_group *g, const struct map_stream *s,
-                                const struct kafka_offset_commit_request_partition *p)
+                                const struct kafka_offset_commit_request_partition *p,
+                                const struct kafka_group_transaction *transaction)
 {
     if (p->committed_metadata.len > KAFKA_GROUP_METADATA_MAX) {
         return KAFKA_E_OFFSET_METADATA_TOO_LARGE;
     }
     const struct kafka_group_offset *first = kafka_group_offset_first(g, s->name);
+    first = first != NULL ? first : kafka_pending_offset_first(g, s->name);
     if (first != NULL && memcmp(first->topic_id, s->id, sizeof s->id) != 0) {
         return KAFKA_E_COORDINATOR_LOAD_IN_PROGRESS; /* the map has an earlier topic of this name */
     }
@@ -99,20 +107,31 @@ static int16_t commit_partition(struct kafka_group *g, const struct map_stream *
                                         .map_version = g->table->map->version,
                                         .dirty = true};
     memcpy(offset.topic_id, s->id, sizeof s->id);
+    if (transaction != NULL) {
+        return kafka_pending_offset_add(g, transaction, &offset);
+    }
     if (!kafka_group_offset_admit(g, &offset)) {
         return KAFKA_E_INVALID_COMMIT_OFFSET_SIZE;
     }
     kafka_group_offset_set(g, &offset);
+    kafka_pending_offsets_drop(g, s->name, offset.partition);
     kafka_group_mark_active(g);
     return 0;
 }
 
-int16_t kafka_group_commit_offsets(struct kafka_group *g, struct kafka_group_op *op)
+struct kafka_commit {
+    const struct kafka_offset_commit_request *request;
+    struct kafka_offset_commit_response *response;
+    const struct kafka_group_transaction *transaction; /* may be NULL */
+};
+
+static int16_t commit_topics(struct kafka_group *g, struct kafka_group_op *op,
+                             struct kafka_commit commit, int16_t group_error)
 {
-    const struct kafka_offset_commit_request *q = op->request;
-    struct kafka_offset_commit_response *r = op->response;
-    int16_t group_error = validate_commit(g, op);
-    kafka_group_response_fail(op->api, q, r, &op->arena, KAFKA_E_TOPIC_AUTHORIZATION_FAILED);
+    const struct kafka_offset_commit_request *q = commit.request;
+    struct kafka_offset_commit_response *r = commit.response;
+    kafka_group_response_fail(&kafka_apis[KAFKA_INDEX_OFFSET_COMMIT], q, r, &op->arena,
+                              KAFKA_E_TOPIC_AUTHORIZATION_FAILED);
     for (int32_t i = 0; i < q->n_topics; i++) {
         const struct kafka_offset_commit_request_topic *topic = &q->topics[i];
         if (!op->allows(op, KAFKA_CHECK_TOPIC, topic->name)) {
@@ -132,18 +151,107 @@ int16_t kafka_group_commit_offsets(struct kafka_group *g, struct kafka_group_op 
                 *error = group_error;
             }
             if (*error == 0) {
-                *error = commit_partition(g, s, &topic->partitions[k]);
+                *error = commit_partition(g, s, &topic->partitions[k], commit.transaction);
             }
         }
     }
     return group_error;
 }
 
+int16_t kafka_group_commit_offsets(struct kafka_group *g, struct kafka_group_op *op)
+{
+    const struct kafka_commit commit = {.request = op->request, .response = op->response};
+    return commit_topics(g, op, commit, validate_commit(g, op));
+}
+
+/* ---- TxnOffsetCommit ---- */
+
+static struct kafka_offset_commit_request
+convert_commit(const struct kafka_txn_offset_commit_request *q, struct arena *arena)
+{
+    struct kafka_offset_commit_request plain = {
+        .generation_id_or_member_epoch = q->generation_id_or_member_epoch,
+        .member_id = q->member_id != NULL ? q->member_id : "",
+        .group_instance_id = q->group_instance_id};
+    KAFKA_ARENA_ARRAY(arena, &plain, topics, q->n_topics);
+    for (int32_t i = 0; i < q->n_topics; i++) {
+        struct kafka_offset_commit_request_topic *topic = &plain.topics[i];
+        topic->name = q->topics[i].name;
+        KAFKA_ARENA_ARRAY(arena, topic, partitions, q->topics[i].n_partitions);
+        for (int32_t k = 0; k < topic->n_partitions; k++) {
+            const struct kafka_txn_offset_commit_request_partition *p = &q->topics[i].partitions[k];
+            topic->partitions[k] = (struct kafka_offset_commit_request_partition){
+                p->partition_index, p->committed_offset, p->committed_leader_epoch,
+                p->committed_metadata};
+        }
+    }
+    return plain;
+}
+
+/* As in Kafka, a producer need not name a member, and may commit during a rebalance. */
+static int16_t validate_transactional_commit(struct kafka_group *g,
+                                             const struct kafka_offset_commit_request *q)
+{
+    int32_t generation = q->generation_id_or_member_epoch;
+    bool names_member = q->member_id[0] != '\0' || q->group_instance_id != NULL;
+    if (generation < 0 && (g->members.n == 0 || !names_member)) {
+        return 0;
+    }
+    if (kafka_group_is_new(g)) {
+        return KAFKA_E_ILLEGAL_GENERATION;
+    }
+    struct kafka_member *m = kafka_member_find(g, q->member_id);
+    if (!g->consumer_protocol || (m != NULL && kafka_member_is_classic(m))) {
+        return kafka_classic_validate(g, q->member_id, q->group_instance_id, generation, &m);
+    }
+    if (m == NULL) {
+        return KAFKA_E_UNKNOWN_MEMBER_ID;
+    }
+    return has_current_epoch(g, m, q) ? 0 : KAFKA_E_ILLEGAL_GENERATION;
+}
+
+int16_t kafka_group_commit_in_transaction(struct kafka_group *g, struct kafka_group_op *op)
+{
+    const struct kafka_txn_offset_commit_request *q = op->request;
+    struct kafka_txn_offset_commit_response *r = op->response;
+    if (!g->table->extended) {
+        return KAFKA_E_COORDINATOR_LOAD_IN_PROGRESS; /* X12 */
+    }
+    const struct kafka_group_transaction transaction = {.id = q->transactional_id,
+                                                        .producer_id = q->producer_id,
+                                                        .serial = op->serial,
+                                                        .epoch = (uint16_t)q->producer_epoch};
+    const struct kafka_offset_commit_request plain = convert_commit(q, &op->arena);
+    struct kafka_offset_commit_response results = {0};
+    int16_t error = op->join_error;
+    if (error == 0) {
+        error = validate_transactional_commit(g, &plain);
+    }
+    commit_topics(g, op, (struct kafka_commit){&plain, &results, &transaction}, error);
+    kafka_group_response_fail(op->api, q, r, &op->arena, error);
+    for (int32_t i = 0; i < results.n_topics; i++) {
+        for (int32_t k = 0; k < results.topics[i].n_partitions; k++) {
+            r->topics[i].partitions[k].error_code = results.topics[i].partitions[k].error_code;
+        }
+    }
+    return error;
+}
+
 /* ---- OffsetFetch ---- */
 
 static struct kafka_offset_fetch_response_partitions
-fetch_partition(const struct kafka_group *g, const char *topic, int32_t partition)
+fetch_partition(const struct kafka_group *g, const struct kafka_group_op *op, const char *topic,
+                int32_t partition)
 {
+    const struct kafka_offset_fetch_request *q = op->request;
+    if (q->require_stable && kafka_group_position_is_unstable(g, topic, partition)) {
+        return (struct kafka_offset_fetch_response_partitions){.partition_index = partition,
+                                                               .committed_offset = -1,
+                                                               .committed_leader_epoch = -1,
+                                                               .metadata = {(const uint8_t *)"", 0},
+                                                               .error_code =
+                                                                   KAFKA_E_UNSTABLE_OFFSET_COMMIT};
+    }
     const struct kafka_group_offset o = kafka_group_position(g, topic, partition);
     return (struct kafka_offset_fetch_response_partitions){.partition_index = partition,
                                                            .committed_offset = o.offset,
@@ -164,7 +272,7 @@ static bool fetch_named_topic(const struct kafka_group *g, struct kafka_group_op
     for (int32_t i = 0; i < out->n_partitions; i++) {
         struct kafka_offset_fetch_response_partitions *p = &out->partitions[i];
         if (allowed) {
-            *p = fetch_partition(g, topic->name, topic->partition_indexes[i]);
+            *p = fetch_partition(g, op, topic->name, topic->partition_indexes[i]);
             certain &= p->committed_offset != -1 || check_partition(g, op, s, p->partition_index) !=
                                                         KAFKA_E_COORDINATOR_LOAD_IN_PROGRESS;
         } else {
@@ -186,8 +294,8 @@ static void fetch_whole_topic(const struct kafka_group *g, struct kafka_group_op
     int32_t count = (int32_t)max_u64(last->partition + 1, s != NULL ? s->n_partitions : 0), n = 0;
     KAFKA_ARENA_ARRAY(&op->arena, out, partitions, count);
     for (int32_t i = 0; i < count; i++) {
-        out->partitions[n] = fetch_partition(g, topic, i);
-        n += out->partitions[n].committed_offset != -1;
+        out->partitions[n] = fetch_partition(g, op, topic, i);
+        n += out->partitions[n].committed_offset != -1 || out->partitions[n].error_code != 0;
     }
     out->name = topic;
     out->n_partitions = n;
@@ -282,13 +390,14 @@ static int16_t delete_partition(struct kafka_group *g, const struct kafka_group_
     if (kafka_group_offset_find(g, topic, (uint32_t)partition, &index) != NULL) {
         kafka_group_offset_remove(g, index);
     }
+    kafka_pending_offsets_drop(g, topic, (uint32_t)partition);
     if (kafka_group_position(g, topic, partition).offset == -1) {
         return 0;
     }
     /* An added partition would have the offset 0 again (K7), so the deletion is stored. */
     const struct kafka_offset_commit_request_partition none = {
         .partition_index = partition, .committed_offset = -1, .committed_leader_epoch = -1};
-    return commit_partition(g, s, &none);
+    return commit_partition(g, s, &none, NULL);
 }
 
 /* Removes a topic's stored deletions once it has no other offsets. */

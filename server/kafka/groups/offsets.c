@@ -5,10 +5,11 @@
 
 #include "server/kafka/groups/capacity.h"
 #include "server/kafka/groups/items.h"
+#include "server/kafka/groups/pending_offsets.h"
 
 #define RENAMED_MARK '~' /* no topic's name has it */
 
-static int compare_offsets(const void *a, const void *b)
+int kafka_group_offset_compare(const void *a, const void *b)
 {
     const struct kafka_group_offset *x = a, *y = b;
     int order = strcmp(x->topic, y->topic);
@@ -19,7 +20,7 @@ struct kafka_group_offset *kafka_group_offset_find(const struct kafka_group *g, 
                                                    uint32_t partition, size_t *index)
 {
     const struct kafka_group_offset key = {.topic = topic, .partition = partition};
-    return kafka_group_list_search(&g->offsets, &key, compare_offsets, index);
+    return kafka_group_list_search(&g->offsets, &key, kafka_group_offset_compare, index);
 }
 
 const struct kafka_group_offset *kafka_group_offset_first(const struct kafka_group *g,
@@ -59,7 +60,7 @@ struct kafka_group_offset kafka_group_position(const struct kafka_group *g, cons
         .offset = added_later ? 0 : -1, .leader_epoch = -1, .metadata = {(const uint8_t *)"", 0}};
 }
 
-static size_t offset_bytes(const struct kafka_group *g, const struct kafka_group_offset *o)
+size_t kafka_group_offset_bytes(const struct kafka_group *g, const struct kafka_group_offset *o)
 {
     return o != NULL ? KAFKA_ITEM_COST + strlen(g->name) + strlen(o->topic) + o->metadata.len : 0;
 }
@@ -67,26 +68,35 @@ static size_t offset_bytes(const struct kafka_group *g, const struct kafka_group
 bool kafka_group_offset_admit(struct kafka_group *g, const struct kafka_group_offset *offset)
 {
     size_t index;
-    size_t old_bytes =
-        offset_bytes(g, kafka_group_offset_find(g, offset->topic, offset->partition, &index));
-    size_t new_bytes = offset_bytes(g, offset);
+    size_t old_bytes = kafka_group_offset_bytes(
+        g, kafka_group_offset_find(g, offset->topic, offset->partition, &index));
+    size_t new_bytes = kafka_group_offset_bytes(g, offset);
     return new_bytes <= old_bytes || kafka_group_admit_offsets(g, new_bytes - old_bytes);
+}
+
+void *kafka_group_offset_copy(const struct kafka_group_offset *offset, size_t size)
+{
+    size_t name_size = strlen(offset->topic) + 1;
+    struct kafka_group_offset *copy = xmalloc(size + name_size + offset->metadata.len);
+    uint8_t *name = (uint8_t *)copy + size, *metadata = name + name_size;
+    *copy = *offset;
+    copy->topic = memcpy(name, offset->topic, name_size);
+    copy->metadata.data = metadata;
+    if (offset->metadata.len > 0) {
+        memcpy(metadata, offset->metadata.data, offset->metadata.len);
+    }
+    return copy;
 }
 
 static void put_offset(struct kafka_group *g, struct kafka_group_list *list,
                        const struct kafka_group_offset *offset)
 {
-    size_t name_size = strlen(offset->topic) + 1, index;
-    struct kafka_group_offset *copy = xmalloc(sizeof *copy + name_size + offset->metadata.len);
-    uint8_t *metadata = (uint8_t *)(copy + 1) + name_size;
-    *copy = *offset;
-    copy->topic = memcpy(copy + 1, offset->topic, name_size);
-    copy->metadata.data = metadata;
-    if (offset->metadata.len > 0) {
-        memcpy(metadata, offset->metadata.data, offset->metadata.len);
-    }
-    struct kafka_group_offset *old = kafka_group_list_search(list, copy, compare_offsets, &index);
-    kafka_group_resize_offsets(g, offset_bytes(g, old), offset_bytes(g, copy));
+    size_t index;
+    struct kafka_group_offset *copy = kafka_group_offset_copy(offset, sizeof *copy);
+    struct kafka_group_offset *old =
+        kafka_group_list_search(list, copy, kafka_group_offset_compare, &index);
+    kafka_group_resize_offsets(g, kafka_group_offset_bytes(g, old),
+                               kafka_group_offset_bytes(g, copy));
     g->lag_ms = 0;
     if (old == NULL) {
         kafka_group_list_insert(list, index, copy);
@@ -103,7 +113,7 @@ static void remove_offset(struct kafka_group *g, struct kafka_group_list *list, 
     if (o->stored) {
         kafka_group_items_remove_offset(g, o);
     }
-    kafka_group_resize_offsets(g, offset_bytes(g, o), 0);
+    kafka_group_resize_offsets(g, kafka_group_offset_bytes(g, o), 0);
     kafka_group_list_remove(list, index);
     free(o);
 }
@@ -112,7 +122,7 @@ static void move_offset(struct kafka_group_list *from, size_t index, struct kafk
 {
     struct kafka_group_offset *o = from->at[index];
     kafka_group_list_remove(from, index);
-    kafka_group_list_search(to, o, compare_offsets, &index);
+    kafka_group_list_search(to, o, kafka_group_offset_compare, &index);
     kafka_group_list_insert(to, index, o);
 }
 
@@ -127,7 +137,7 @@ void kafka_group_offset_set(struct kafka_group *g, const struct kafka_group_offs
 {
     size_t index;
     const struct kafka_group_offset *parked =
-        kafka_group_list_search(&g->parked, offset, compare_offsets, &index);
+        kafka_group_list_search(&g->parked, offset, kafka_group_offset_compare, &index);
     if (parked != NULL) { /* its item is about to be overwritten */
         char name[2 + 2 * sizeof parked->topic_id] = {RENAMED_MARK};
         hex_write(name + 1, parked->topic_id, sizeof parked->topic_id);
@@ -149,7 +159,8 @@ void kafka_group_offset_remove(struct kafka_group *g, size_t index)
 }
 
 /* A restore restarts the versions of the map, so a topic's successor is also recognized by time. */
-static bool topic_was_deleted(const struct kafka_groups *t, const struct kafka_group_offset *o)
+bool kafka_group_offset_is_orphaned(const struct kafka_groups *t,
+                                    const struct kafka_group_offset *o)
 {
     const struct map_stream *s = kafka_groups_topic(t, o->topic);
     if (s != NULL && memcmp(s->id, o->topic_id, sizeof s->id) == 0) {
@@ -186,7 +197,7 @@ static void unpark_offset(struct kafka_group *g, size_t index, const struct map_
         restored.dirty = true;
         kafka_group_offset_set(g, &restored);
         kafka_group_mark_active(g);
-        kafka_group_list_search(&g->parked, o, compare_offsets, &index);
+        kafka_group_list_search(&g->parked, o, kafka_group_offset_compare, &index);
     }
     remove_offset(g, &g->parked, index);
 }
@@ -199,7 +210,7 @@ void kafka_group_offsets_prune(struct kafka_group *g)
     g->offsets_map_version = g->table->map->version;
     for (size_t i = g->offsets.n; i-- > 0;) {
         struct kafka_group_offset *o = g->offsets.at[i];
-        if (o->topic[0] != RENAMED_MARK && !topic_was_deleted(g->table, o)) {
+        if (o->topic[0] != RENAMED_MARK && !kafka_group_offset_is_orphaned(g->table, o)) {
             continue;
         }
         o->parked_ms = g->table->now_ms;
@@ -214,6 +225,7 @@ void kafka_group_offsets_prune(struct kafka_group *g)
         unpark_offset(g, i, s);
         g->lag_ms = 0;
     }
+    kafka_pending_offsets_prune(g);
 }
 
 void kafka_group_parked_expire(struct kafka_group *g, bool all)

@@ -7,10 +7,21 @@
 /* ---- offset_requests.c ---- */
 
 int16_t kafka_group_commit_offsets(struct kafka_group *g, struct kafka_group_op *op);
+int16_t kafka_group_commit_in_transaction(struct kafka_group *g, struct kafka_group_op *op);
 int16_t kafka_group_fetch_offsets(struct kafka_group *g, struct kafka_group_op *op);
 int16_t kafka_group_delete_offsets(struct kafka_group *g, struct kafka_group_op *op);
 
 /* ---- offsets.c ---- */
+
+/* Orders offsets by topic and partition. */
+int kafka_group_offset_compare(const void *a, const void *b);
+/* Returns the size that counts toward the limits, or 0 for NULL. */
+size_t kafka_group_offset_bytes(const struct kafka_group *g, const struct kafka_group_offset *o);
+/* Allocates a structure of `size` bytes that begins with a deep copy. free() releases both. */
+void *kafka_group_offset_copy(const struct kafka_group_offset *offset, size_t size);
+/* Returns true if the offset's topic has been deleted. */
+bool kafka_group_offset_is_orphaned(const struct kafka_groups *t,
+                                    const struct kafka_group_offset *o);
 
 /* Returns the offset or NULL, and sets *index to its place in g->offsets. */
 struct kafka_group_offset *kafka_group_offset_find(const struct kafka_group *g, const char *topic,

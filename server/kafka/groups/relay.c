@@ -22,8 +22,9 @@ static int16_t translate_error(const struct kafka_api *api, int code)
         return KAFKA_E_GROUP_AUTHORIZATION_FAILED;
     }
     if (code == SLUICE_E_TOO_LARGE) {
-        return api->key == KAFKA_API_OFFSET_COMMIT ? KAFKA_E_INVALID_COMMIT_OFFSET_SIZE
-                                                   : KAFKA_E_GROUP_MAX_SIZE_REACHED;
+        bool commits =
+            api->key == KAFKA_API_OFFSET_COMMIT || api->key == KAFKA_API_TXN_OFFSET_COMMIT;
+        return commits ? KAFKA_E_INVALID_COMMIT_OFFSET_SIZE : KAFKA_E_GROUP_MAX_SIZE_REACHED;
     }
     /* As in Kafka, these also cover an unknown outcome. Clients find the coordinator and retry. */
     return api->key == KAFKA_API_LIST_GROUPS ? KAFKA_E_COORDINATOR_NOT_AVAILABLE

@@ -41,6 +41,8 @@ const char *kafka_group_request_name(const struct kafka_api *api, const void *re
         return ((const struct kafka_consumer_group_heartbeat_request *)request)->group_id;
     case KAFKA_API_OFFSET_COMMIT:
         return ((const struct kafka_offset_commit_request *)request)->group_id;
+    case KAFKA_API_TXN_OFFSET_COMMIT:
+        return ((const struct kafka_txn_offset_commit_request *)request)->group_id;
     case KAFKA_API_OFFSET_DELETE:
         return ((const struct kafka_offset_delete_request *)request)->group_id;
     case KAFKA_API_OFFSET_FETCH: {
@@ -75,6 +77,25 @@ static void fail_commit(const struct kafka_offset_commit_request *q,
     KAFKA_ARENA_ARRAY(arena, r, topics, q->n_topics);
     for (int32_t i = 0; i < q->n_topics; i++) {
         struct kafka_offset_commit_response_topic *topic = &r->topics[i];
+        topic->name = q->topics[i].name;
+        KAFKA_ARENA_ARRAY(arena, topic, partitions, q->topics[i].n_partitions);
+        for (int32_t k = 0; k < topic->n_partitions; k++) {
+            topic->partitions[k].partition_index = q->topics[i].partitions[k].partition_index;
+            topic->partitions[k].error_code = error;
+        }
+    }
+}
+
+static void fail_transactional_commit(const struct kafka_txn_offset_commit_request *q,
+                                      struct kafka_txn_offset_commit_response *r,
+                                      struct arena *arena, int16_t error)
+{
+    if (r->n_topics > 0) {
+        return;
+    }
+    KAFKA_ARENA_ARRAY(arena, r, topics, q->n_topics);
+    for (int32_t i = 0; i < q->n_topics; i++) {
+        struct kafka_txn_offset_commit_response_topic *topic = &r->topics[i];
         topic->name = q->topics[i].name;
         KAFKA_ARENA_ARRAY(arena, topic, partitions, q->topics[i].n_partitions);
         for (int32_t k = 0; k < topic->n_partitions; k++) {
@@ -123,6 +144,9 @@ void kafka_group_response_fail(const struct kafka_api *api, const void *request,
         break;
     case KAFKA_API_OFFSET_COMMIT:
         fail_commit(request, response, arena, error);
+        break;
+    case KAFKA_API_TXN_OFFSET_COMMIT:
+        fail_transactional_commit(request, response, arena, error);
         break;
     case KAFKA_API_OFFSET_DELETE:
         ((struct kafka_offset_delete_response *)response)->error_code = error;

@@ -3,6 +3,7 @@
 
 #include "server/kafka/groups/describe.h"
 #include "server/kafka/groups/offsets.h"
+#include "server/kafka/groups/pending_offsets.h"
 
 enum { PAGE_BYTES = 128 << 10 }; /* the pages of all coordinators together fit one frame */
 
@@ -200,6 +201,24 @@ static void add_partitions(Sluice__KafkaGroupInfo *info, const struct kafka_grou
     }
 }
 
+static void add_transactions(Sluice__KafkaGroupInfo *info, const struct kafka_group *g,
+                             struct kafka_group_op *op)
+{
+    info->transactions = new_pointers(&op->arena, g->transactions.n);
+    for (size_t i = 0; i < g->transactions.n; i++) {
+        const struct kafka_group_transaction *x = g->transactions.at[i];
+        Sluice__OpenTransaction *out =
+            new_message(&op->arena, &sluice__open_transaction__descriptor);
+        out->transactional_id = kafka_message_string(x->id);
+        out->producer_id = x->producer_id;
+        out->epoch = x->epoch;
+        out->serial = x->serial;
+        out->began_ms = x->began_ms;
+        out->first_offset = -1;
+        info->transactions[info->n_transactions++] = out;
+    }
+}
+
 static void add_totals(Sluice__KafkaGroupInfo *info, const struct kafka_group *g,
                        struct kafka_group_row *rows, size_t n, struct arena *arena)
 {
@@ -234,6 +253,7 @@ static Sluice__KafkaGroupInfo *summarize_group(const struct kafka_group *g,
     struct kafka_group_row *rows = kafka_group_rows(g, &n);
     n = filter_rows(op, query->stream, rows, n);
     add_totals(info, g, rows, n, &op->arena);
+    add_transactions(info, g, op);
     if (query->group[0] != '\0') {
         add_members(info, g, &op->arena);
         add_partitions(info, rows, n, &op->arena);

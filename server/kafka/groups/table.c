@@ -8,6 +8,7 @@
 #include "server/kafka/groups/items.h"
 #include "server/kafka/groups/mixed.h"
 #include "server/kafka/groups/offsets.h"
+#include "server/kafka/groups/pending_offsets.h"
 #include "server/kafka/groups/requests.h"
 #include "server/kafka/groups/shares.h"
 
@@ -42,6 +43,8 @@ static void free_group(struct kafka_group *g)
     free_elements(&g->offsets);
     free_elements(&g->parked);
     free_elements(&g->pending);
+    free_elements(&g->pending_offsets);
+    free_elements(&g->transactions);
     kafka_pieces_free(&g->stored);
     free(g->members.at);
     free(g->lags);
@@ -60,6 +63,8 @@ void kafka_groups_free(struct kafka_groups *t, struct kafka_group_ops *abandoned
     }
     STAILQ_CONCAT(abandoned, &t->finished);
     kafka_group_writes_free(&t->removals);
+    kafka_group_writes_free(&t->decisions);
+    kafka_group_writes_free(&t->late_removals);
     free(t->groups.at);
     free(t->changed.at);
     free(t);
@@ -127,6 +132,7 @@ struct kafka_group *kafka_group_open(struct kafka_groups *t, const char *name)
 void kafka_group_delete(struct kafka_group *g)
 {
     struct kafka_groups *t = g->table;
+    kafka_group_abort_transactions(g);
     while (g->offsets.n > 0) {
         kafka_group_offset_remove(g, g->offsets.n - 1);
     }
@@ -202,6 +208,7 @@ static const struct {
     [KAFKA_INDEX_LEAVE_GROUP] = {kafka_classic_leave, false},
     [KAFKA_INDEX_CONSUMER_GROUP_HEARTBEAT] = {kafka_consumer_heartbeat, false},
     [KAFKA_INDEX_OFFSET_COMMIT] = {kafka_group_commit_offsets, true},
+    [KAFKA_INDEX_TXN_OFFSET_COMMIT] = {kafka_group_commit_in_transaction, false},
     [KAFKA_INDEX_OFFSET_FETCH] = {kafka_group_fetch_offsets, true},
     [KAFKA_INDEX_OFFSET_DELETE] = {kafka_group_delete_offsets, false},
     [KAFKA_INDEX_DESCRIBE_GROUPS] = {kafka_classic_describe, true},
@@ -221,6 +228,7 @@ static int16_t dispatch(struct kafka_groups *t, struct kafka_group_op *op, const
     }
     struct kafka_group *g = kafka_group_open(t, name);
     bool uses_group = index == KAFKA_INDEX_JOIN_GROUP || index == KAFKA_INDEX_OFFSET_COMMIT ||
+                      index == KAFKA_INDEX_TXN_OFFSET_COMMIT ||
                       index == KAFKA_INDEX_CONSUMER_GROUP_HEARTBEAT;
     if (g->creator == NULL && op->user != NULL && t->extended && uses_group) {
         kafka_group_set_creator(g, op->user);
@@ -269,7 +277,7 @@ void kafka_groups_expire(struct kafka_groups *t, uint64_t expiry_ms)
         uint64_t retention_ms = g->offsets.n + g->parked.n > 0
                                     ? KAFKA_GROUP_RETENTION_MS + t->expiry_delay_ms
                                     : KAFKA_UNUSED_GROUP_RETENTION_MS;
-        if (g->members.n == 0 && g->pending.n == 0 && g->active_ms + retention_ms <= expiry_ms) {
+        if (!kafka_group_is_in_use(g) && g->active_ms + retention_ms <= expiry_ms) {
             if (g->offsets.n > 0) {
                 kafka_group_report(g, KAFKA_EVENT_EXPIRED, NULL);
             }

@@ -17,6 +17,7 @@ enum {
     KAFKA_GROUP_PARTITIONS_MAX = 50000, /* that the coordinator assigns in one group */
     KAFKA_GROUP_BYTES_MAX = 3 << 20,    /* of members and assignments, which fit one log entry */
     KAFKA_GROUP_METADATA_MAX = 4096,    /* bytes with one committed offset */
+    KAFKA_GROUP_TRANSACTIONS_MAX = KAFKA_GROUP_MEMBERS_MAX,
 
     /* The capacity of one table in which no offset is evicted (capacity.c). */
     KAFKA_GROUPS_MAX = 4096,
@@ -62,6 +63,10 @@ struct kafka_group_op {
     struct out_buffer encoded; /* output: the response; the owner frees it */
     STAILQ_ENTRY(kafka_group_op) next;
     const char *user; /* input: as in struct tenant */
+
+    /* Input for TxnOffsetCommit: the serial of the transaction that it has joined, or an error. */
+    uint64_t serial;
+    int16_t join_error;
 };
 STAILQ_HEAD(kafka_group_ops, kafka_group_op);
 
@@ -105,6 +110,11 @@ struct kafka_groups {
     bool extended;                              /* FEATURE_LEVEL_KAFKA_GROUP_PAGES is active */
     struct kafka_group_pools *pools;            /* shares.h; optional; set before loading */
     struct kafka_group_op *op;                  /* that is being applied, or NULL */
+
+    /* The items of transactions (items.c). */
+    uint64_t last_number;
+    struct kafka_group_list decisions, late_removals; /* the first and last writes of a batch */
+    size_t late_bytes;                                /* in `bytes`, until those removals */
 };
 
 struct kafka_groups *kafka_groups_new(const char *account);
