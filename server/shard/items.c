@@ -234,6 +234,21 @@ static uint64_t entry_cost(const struct item_entry *e)
     return e != NULL ? ITEM_COST + (uint64_t)e->key_len + e->value_len : 0;
 }
 
+void items_remove_prefix(struct items *it, const char *prefix)
+{
+    size_t len = strlen(prefix), kept = 0;
+    for (size_t i = 0; i < it->n; i++) {
+        struct item_entry *e = it->at[i];
+        if (e->key_len >= len && memcmp(e->bytes, prefix, len) == 0) {
+            it->bytes -= entry_cost(e);
+            free(e);
+        } else {
+            it->at[kept++] = e;
+        }
+    }
+    it->n = kept;
+}
+
 static struct item_entry *new_entry(const struct item_write *w, uint64_t version)
 {
     struct item_entry *e = xmalloc(sizeof *e + w->key_len + w->value_len);

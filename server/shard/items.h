@@ -62,6 +62,8 @@ size_t items_count(const struct items *it);
 uint64_t items_bytes(const struct items *it); /* total size: keys, values and ITEM_COST per item */
 /* Leaves the next `n` versions unused, and all versions up to `floor`. */
 void items_skip_versions(struct items *it, uint64_t n, uint64_t floor);
+/* Removes all items whose keys begin with `prefix`, for a restore. */
+void items_remove_prefix(struct items *it, const char *prefix);
 
 /* Looks up an item. Returns false if it does not exist; *out then has the key and version 0. */
 bool items_get(const struct items *it, const void *key, size_t key_len, struct item *out);

@@ -102,6 +102,10 @@ const char *shard_loss_problem(const struct shard_loss *loss)
         return loss->missing ? "missing at the restore; trimmed records can have returned"
                              : "damaged at the restore; trimmed records can have returned";
     }
+    if (loss->outcome == LOSS_DECISIONS) {
+        return loss->missing ? "missing at the restore; commits can have become aborts"
+                             : "damaged at the restore; commits can have become aborts";
+    }
     return loss->missing ? "missing at the restore" : "damaged at the restore";
 }
 
@@ -131,12 +135,12 @@ struct shard_losses *shard_losses_decode(struct cursor *c)
     l->n = n;
     for (struct shard_loss *loss = l->v; loss < l->v + n; loss++) {
         uint8_t outcome = cursor_u8(c);
-        loss->outcome = (enum loss_outcome)min_u64(outcome, LOSS_OLDER_TRIM);
+        loss->outcome = (enum loss_outcome)min_u64(outcome, LOSS_DECISIONS);
         loss->missing = cursor_bool(c);
         loss->from = cursor_u64(c);
         loss->to = cursor_u64(c);
         cursor_text(c, loss->object, sizeof loss->object);
-        c->bad |= outcome > LOSS_OLDER_TRIM || loss->from > loss->to;
+        c->bad |= outcome > LOSS_DECISIONS || loss->from > loss->to;
     }
     if (c->bad) {
         free(l);

@@ -25,7 +25,8 @@ enum loss_outcome {
     LOSS_FILLED,      /* placeholders stand for the records */
     LOSS_OLDER_STATE, /* the shard's items or fences are those of an earlier round */
     LOSS_NO_STATE,    /* the store has no state of the shard from any round of its history */
-    LOSS_OLDER_TRIM   /* no record is lost, but the first offset may be an earlier one */
+    LOSS_OLDER_TRIM,  /* no record is lost, but the first offset may be an earlier one */
+    LOSS_DECISIONS    /* transactions whose outcome is lost count as aborted */
 };
 
 struct shard_loss {

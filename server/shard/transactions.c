@@ -10,6 +10,7 @@
 enum { PRODUCER_SIZE = 16 };
 
 static const uint8_t reserved_prefix[] = {0xff, 'T', 'X', 'N', 0x00, 0x01};
+static const uint8_t every_producer[PRODUCER_SIZE] = {0};
 
 void transaction_producer_id(const char *transactional_id, int64_t kafka_producer, uint8_t out[16])
 {
@@ -66,6 +67,13 @@ static size_t locate_range(const struct transactions *t, const uint8_t *producer
     return LOWER_BOUND(i, t->n_ranges, range_precedes(&t->ranges[i], producer, offset));
 }
 
+static bool is_in_range(const struct transactions *t, const uint8_t *producer, uint64_t offset)
+{
+    size_t i = locate_range(t, producer, offset);
+    return i < t->n_ranges && memcmp(t->ranges[i].producer, producer, PRODUCER_SIZE) == 0 &&
+           t->ranges[i].from <= offset;
+}
+
 bool transactions_is_aborted(const struct transactions *t, const void *batch)
 {
     const uint8_t *header = batch, *producer = header + POS_PRODUCER_ID;
@@ -73,9 +81,7 @@ bool transactions_is_aborted(const struct transactions *t, const void *batch)
         return false;
     }
     uint64_t offset = get_u64(header + POS_FIRST_OFFSET);
-    size_t i = locate_range(t, producer, offset);
-    return i < t->n_ranges && memcmp(t->ranges[i].producer, producer, PRODUCER_SIZE) == 0 &&
-           t->ranges[i].from <= offset;
+    return is_in_range(t, producer, offset) || is_in_range(t, every_producer, offset);
 }
 
 uint64_t transactions_stable_offset(const struct transactions *t, uint64_t first, uint64_t next)
@@ -96,6 +102,14 @@ void transactions_free(struct transactions *t)
     free(t->open);
     free(t->ranges);
     free(t);
+}
+
+static void create_if_empty(struct transactions **t)
+{
+    if (*t == NULL) {
+        *t = xcalloc(1, sizeof **t);
+        (*t)->first_open = UINT64_MAX;
+    }
 }
 
 static void free_if_empty(struct transactions **t)
@@ -137,10 +151,7 @@ void transactions_begin(struct transactions **t, const struct transaction_key *k
                         size_t id_len, uint64_t time_ms)
 {
     sluice_assert(find_open(*t, key->producer) == NULL);
-    if (*t == NULL) {
-        *t = xcalloc(1, sizeof **t);
-        (*t)->first_open = UINT64_MAX;
-    }
+    create_if_empty(t);
     insert_open(*t, (struct open_transaction){.key = *key, .began_ms = time_ms}, id, id_len);
 }
 
@@ -193,19 +204,39 @@ bool transactions_end(struct transactions **t, const struct transaction_key *key
     return true;
 }
 
-void transactions_trim(struct transactions **t, uint64_t first)
+static void limit_ranges(struct transactions **t, uint64_t first, uint64_t end)
 {
     if (*t == NULL) {
         return;
     }
     size_t n = 0;
     for (size_t i = 0; i < (*t)->n_ranges; i++) {
-        if ((*t)->ranges[i].to > first) {
-            (*t)->ranges[n++] = (*t)->ranges[i];
+        struct aborted_range r = (*t)->ranges[i];
+        r.to = min_u64(r.to, end);
+        if (r.to > max_u64(first, r.from)) {
+            (*t)->ranges[n++] = r;
         }
     }
     (*t)->n_ranges = n;
     free_if_empty(t);
+}
+
+void transactions_trim(struct transactions **t, uint64_t first)
+{
+    limit_ranges(t, first, UINT64_MAX);
+}
+
+void transactions_cut(struct transactions **t, uint64_t end)
+{
+    limit_ranges(t, 0, end);
+}
+
+void transactions_abort_range(struct transactions **t, uint64_t from, uint64_t to)
+{
+    sluice_assert(from < to);
+    create_if_empty(t);
+    insert_range(*t, locate_range(*t, every_producer, UINT64_MAX),
+                 &(struct aborted_range){.from = from, .to = to});
 }
 
 /* ---- formats ---- */

@@ -38,7 +38,8 @@ struct open_transaction {
     char *id;
 };
 
-/* All of the producer's batches in [from, to) are aborted. */
+/* All of the producer's batches in [from, to) are aborted. Zeros stand for every transactional
+ * producer. */
 struct aborted_range {
     uint8_t producer[16];
     uint64_t from, to;
@@ -77,6 +78,10 @@ bool transactions_end(struct transactions **t, const struct transaction_key *key
                       uint64_t first);
 /* Drops the ranges below `first`. */
 void transactions_trim(struct transactions **t, uint64_t first);
+/* Aborts all transactional batches in [from, to), which no earlier range reaches. */
+void transactions_abort_range(struct transactions **t, uint64_t from, uint64_t to);
+/* Ends the ranges at `end`, for a shard that has lost its later offsets. */
+void transactions_cut(struct transactions **t, uint64_t end);
 void transactions_free(struct transactions *t);
 
 void transaction_key_encode(const struct transaction_key *key, uint8_t out[TRANSACTION_KEY_SIZE]);

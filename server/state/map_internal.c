@@ -151,3 +151,16 @@ const struct map_stream *map_internal_locked_source(const struct cluster_map *m,
                ? find_locked_source_of_callers(m, s)
                : find_source(m, s->account, s->name, has_unusable_key);
 }
+
+bool map_stream_may_have_transactions(const struct cluster_map *m, const struct map_stream *s)
+{
+    for (unsigned slot = 0; slot < KAFKA_GROUP_STREAMS && !map_stream_hidden(s); slot++) {
+        char key[16];
+        snprintf(key, sizeof key, "%u", slot);
+        const struct internal_name name = internal_stream_name(INTERNAL_KAFKA_TRANSACTIONS, key);
+        if (cluster_map_stream(m, s->account, name.text) != NULL) {
+            return true;
+        }
+    }
+    return false;
+}

@@ -20,6 +20,8 @@ const struct map_stream *map_internal_key_source(const struct cluster_map *m, co
  * decode all jobs of the account. */
 const struct map_stream *map_internal_locked_source(const struct cluster_map *m,
                                                     const struct map_stream *s);
+/* Returns true for a plain stream whose account has ever used Kafka's transactions. */
+bool map_stream_may_have_transactions(const struct cluster_map *m, const struct map_stream *s);
 /* Returns true if a deletion waits for the backup: for a plain stream, and a log group's events. */
 static inline bool map_stream_is_backed_up_to_end(const struct map_stream *s)
 {

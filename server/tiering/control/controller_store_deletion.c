@@ -47,6 +47,14 @@ static bool stays_unopened(const struct map_shard *shard, const struct actual_gr
     return false;
 }
 
+/* A parent can have committed a transaction after the capture of its last record. */
+static bool has_final_section(const struct controller *c, const struct map_shard *shard,
+                              const struct backup_entry *e, uint64_t since_ms)
+{
+    return e->closed && (!shard->closed || e->captured_ms >= since_ms ||
+                         !map_stream_may_have_transactions(c->map, shard->stream));
+}
+
 static void survey_shard(const struct controller *c, const struct map_shard *shard,
                          uint64_t since_ms, struct deletion_survey *v)
 {
@@ -54,7 +62,8 @@ static void survey_shard(const struct controller *c, const struct map_shard *sha
     const struct backup_entry *e = store_guard_entry(c, shard);
     bool closes = c->map->level >= FEATURE_LEVEL_POINTS;
     if (store_guard_skips_shard(c, shard) || stays_unopened(shard, a) ||
-        (e != NULL && (e->closed || (!closes && e->captured_ms >= since_ms)))) {
+        (e != NULL &&
+         (has_final_section(c, shard, e, since_ms) || (!closes && e->captured_ms >= since_ms)))) {
         return;
     }
     bool closed = a != NULL && a->closed;
@@ -65,8 +74,9 @@ static void survey_shard(const struct controller *c, const struct map_shard *sha
     v->open += closes && !closed && group_led(c, a);
     v->uncounted += !closed;
     v->records += missing;
-    /* A restore needs a parent's end for its children's records (T8). */
-    v->has_all_records = v->has_all_records && closed && missing == 0 && !shard->closed;
+    /* A restore needs a parent's end for its children's records (T8). A commit takes no offset. */
+    v->has_all_records = v->has_all_records && closed && missing == 0 && !shard->closed &&
+                         !map_stream_may_have_transactions(c->map, shard->stream);
 }
 
 static struct deletion_survey survey_stream(const struct controller *c, const struct map_stream *s,

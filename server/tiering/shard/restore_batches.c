@@ -38,9 +38,32 @@ void restore_add_loss(struct restore_source *x, uint64_t from, uint64_t to,
     }
 }
 
+/* Only a section has the outcomes of transactions. If it is lost, those since the earlier section
+ * must count as aborted (X6), also in the extents that the restore has not read. */
+static void abort_undecided(struct restore_source *x)
+{
+    struct transactions **t = &x->state.transactions;
+    uint64_t from = max_u64(x->outdated_from, x->state.first), end = x->origin.end;
+    bool had_open = *t != NULL && (*t)->first_open < end;
+    bool hides = from < end && (x->has_undecided || (x->may_have_transactions && from < x->start));
+    shard_state_abort_transactions(&x->state);
+    transactions_cut(t,
+                     min_u64(x->outdated_from, end)); /* a salvage can have shortened the shard */
+    if (hides) {
+        transactions_abort_range(t, x->outdated_from, end);
+    }
+    if (hides || (had_open && x->outdated_from != OFFSET_UNKNOWN)) {
+        struct shard_loss note = x->suspects[0];
+        note.to = 0;
+        note.outcome = LOSS_DECISIONS;
+        shard_losses_add(&x->state.losses, &note);
+    }
+}
+
 static void complete_state(struct restore_source *x)
 {
     struct lane *l = x->shard->lane;
+    abort_undecided(x);
     for (size_t i = 0; i < x->n_suspects; i++) {
         struct shard_loss repaired = x->suspects[i];
         repaired.from = repaired.to = 0;
@@ -331,6 +354,7 @@ void restore_source_advance(struct restore_source *x)
     }
     if (x->next > x->outdated_from) {
         update_state(&x->state, h);
+        x->has_undecided |= batch_is_transactional(h->producer_id, h->flags);
     }
     x->batch = NULL;
 }

@@ -5,6 +5,7 @@
 #include "proto/internal_stream.h"
 #include "server/keys/seal.h"
 #include "server/state/map_compaction.h"
+#include "server/state/map_internal.h"
 #include "server/state/restore_image.h"
 #include "server/tiering/shard/restore_source_impl.h"
 #include "server/tiering/shard/tier_impl.h"
@@ -411,6 +412,7 @@ struct restore_source *restore_source_open(struct shard *s, const struct map_sha
         stream->created_ms +
                 settings_expiry_ms(&s->lane->settings, stream->settings.retention_hours) <
             m->origin.captured_ms;
+    x->may_have_transactions = map_stream_may_have_transactions(s->lane->map, stream);
     x->outdated_from = OFFSET_UNKNOWN;
     shard_state_init(&x->state);
     return x;

@@ -36,12 +36,13 @@ struct restore_source {
     bool searching; /* `query` has been started, and its result has not been taken */
     struct manifest_check check;
     struct shard_state state;
-    bool has_items, may_have_expired;
+    bool has_items, may_have_expired, may_have_transactions;
     bool rewinds;     /* its lost offsets are reused, and records of two histories must not mix */
     bool own_objects; /* only the objects that its section names may be used */
     /* The state has nothing of the records from this offset on, and the tails were searched for
      * them. OFFSET_UNKNOWN if the section is intact. */
     uint64_t outdated_from;
+    bool has_undecided; /* a transactional batch from that offset on has been read */
 
     struct batch_location *locations; /* in the order of preference */
     size_t n_locations;

@@ -138,7 +138,7 @@ static void propose_entry(struct shard_copy *x)
     }
 }
 
-/* The copy has the source's offsets and times, but none of its producers and fences. */
+/* The copy has the source's offsets, times and aborts, but none of its producers and fences. */
 static void prepare_end(struct shard_copy *x, const struct map_shard *m)
 {
     struct shard *s = x->shard;
@@ -158,6 +158,7 @@ static void prepare_end(struct shard_copy *x, const struct map_shard *m)
     state.time_ms = max_u64(state.time_ms, source->time_ms);
     state.highest_ms = source->highest_ms;
     state.losses = source->losses;
+    state.transactions = source->transactions;
     shard_describe(s, m, &state.identity, &state.settings);
     x->snapshot = shard_snapshot_encode(&state, &x->snapshot_len);
     if (x->snapshot != NULL) {

@@ -186,6 +186,10 @@ static void adapt_state(struct shard *s, const struct map_shard *m, struct shard
     if (state->items == NULL && map_stream_has_items(m->stream)) {
         state->items = items_new(); /* its first items may have been written after the backup */
     }
+    const struct internal_kind *kind = internal_stream_find(m->stream->name, NULL);
+    if (kind != NULL && kind->dropped_items != NULL) {
+        items_remove_prefix(state->items, kind->dropped_items);
+    }
     if (state->items != NULL) {
         /* Each former owner of the store may have jumped, on whichever timeline. */
         uint64_t jumps = max_u64(s->lane->map->restored_owner, 1) - 1;

@@ -29,6 +29,7 @@ struct captured_shard {
     bool confirmed, done;
     struct backup_entry entry;
     struct tail_chain chain;
+    uint64_t stable_end;
 };
 
 struct tail_capture {
@@ -95,6 +96,7 @@ static void finish(struct tail_capture *x, bool stored)
             tail_chain_deinit(&b->chain);
             b->owner = x->request.owner;
             b->entry = c->entry;
+            b->stable_end = c->stable_end;
             b->chain = c->chain;
             c->chain = (struct tail_chain){0};
         }
@@ -336,6 +338,7 @@ static void begin_shard(struct tail_capture *x, struct captured_shard *c, struct
     c->entry.closed = s->state.closed;
     c->entry.first = s->state.first;
     c->entry.end = s->state.next;
+    c->stable_end = shard_stable_offset(s);
     c->entry.index = group_commit_index(s->group);
     x->read.offset =
         continue_chain(&c->chain, continues ? &b->chain : &none, s->state.manifest.stored);

@@ -45,6 +45,12 @@ static const struct backup_entry *find_own_capture(struct shard *s)
     return b->owner == s->lane->store->owner ? &b->entry : NULL;
 }
 
+/* Returns true if that capture has the records below `to`, and their transactions' outcomes. */
+static bool has_captured(struct shard *s, uint64_t to)
+{
+    return find_own_capture(s) != NULL && shard_tier(s)->backup.stable_end >= to;
+}
+
 struct backup_progress {
     uint64_t round, recovery_ms; /* as in StoreBackup */
 };
@@ -69,7 +75,8 @@ static uint64_t find_saved_end(struct shard *s)
     const struct backup_entry *own = find_own_capture(s);
     uint64_t end = max_u64(s->state.manifest.released, shard_tier(s)->backup.settled_to);
     end = max_u64(end, tier_older_than(s, p.recovery_ms));
-    return own != NULL && own->section.round <= p.round ? max_u64(end, own->end) : end;
+    bool committed = own != NULL && own->section.round <= p.round;
+    return committed ? max_u64(end, shard_tier(s)->backup.stable_end) : end;
 }
 
 /* ---- trims ---- */
@@ -122,7 +129,7 @@ static void request_point(struct trim_wait *x, const struct map_stream *stream)
     m.reason = (char *)POINT_FOR_TRIM;
     m.account = (char *)(uintptr_t)stream->account;
     m.stream = (char *)(uintptr_t)stream->name;
-    m.at_ms = own != NULL && own->end >= x->request->u.cut.offset ? own->captured_ms : 0;
+    m.at_ms = has_captured(s, x->request->u.cut.offset) ? own->captured_ms : 0;
     size_t len;
     uint8_t *bytes = message_pack(&m.base, &len);
     const struct caller node = {.kind = CALLER_NODE, .node = s->lane->node->identity.node_id};
@@ -151,7 +158,7 @@ static void poll_trim_wait(struct env_timer *t)
 static bool is_in_complete_round(struct shard *s, uint64_t to)
 {
     const struct backup_entry *own = find_own_capture(s);
-    return own != NULL && own->end >= to && own->captured_ms <= read_progress(s->lane).recovery_ms;
+    return has_captured(s, to) && own->captured_ms <= read_progress(s->lane).recovery_ms;
 }
 
 bool tier_holds_trim(struct shard *s, struct request *r,

@@ -105,6 +105,7 @@ struct shard_backup {
     uint32_t owner;
     struct backup_entry entry;
     struct tail_chain chain;
+    uint64_t stable_end; /* of that section; its restore aborts the open transactions */
     /* The backup needs no record below `first`, nor below `noted_first` once a round after
      * `noted_round` is complete. */
     uint64_t first, noted_first, noted_round;
