@@ -474,6 +474,27 @@ static void print_kafka_groups(struct strbuf *t, const struct kafka_group_stats 
 #undef X
 }
 
+static void print_transactions(struct strbuf *t, const struct transaction_metrics *m)
+{
+    say_one(t, "transactions_open", "gauge",
+            "Open Kafka transactions, counted once for each shard that this node leads.", m->open);
+    say_one(t, "transaction_delayed_records", "gauge",
+            "Records that open transactions hide from readers, in the shards that this node leads.",
+            m->unstable);
+    say_one(t, "aborted_ranges_max", "gauge",
+            "Most ranges of aborted records in an open shard that this node leads.",
+            m->most_ranges);
+    say_head(t, "transaction_delay_seconds", "gauge",
+             "Age of the oldest transaction that delays the stream's readers. A node reports its "
+             "16 longest delays above 10 seconds.");
+    for (const struct transaction_delay *d = m->delays; d < m->delays + m->n_delays; d++) {
+        strbuf_printf(t,
+                      "sluice_transaction_delay_seconds"
+                      "{stream=\"%s\",account=\"%s\",transaction=\"%s\"} %.3f\n",
+                      d->stream, d->account, d->label, (double)d->age_ms / 1e3);
+    }
+}
+
 /* Stuck jobs have a sample even if the node leads more applications than the limit. */
 static void print_jobs(struct strbuf *t, const struct node_metrics *m)
 {
@@ -614,6 +635,7 @@ char *metrics_text(const struct node_metrics *m, size_t *len)
 #define X(field, name, type, help) say_one(&t, name, type, help, m->links.field);
     LINKS_METRICS(X)
 #undef X
+    print_transactions(&t, &m->transactions);
     if (m->has_kafka || m->kafka_groups.groups > 0) {
         print_kafka_groups(&t, &m->kafka_groups, m->applications_max);
     }

@@ -21,6 +21,7 @@
 #include "server/kafka/groups/stats.h"
 #include "server/kafka/metrics.h"
 #include "server/lane/lane_metrics.h"
+#include "server/node/transaction_metrics.h"
 #include "storage/journal/journal.h"
 
 struct memory_stats;
@@ -36,6 +37,7 @@ struct node_metrics {
     bool has_kafka;
     const struct kafka_listeners *kafka_listeners; /* in the order of `kafka.listeners` */
     struct kafka_group_stats kafka_groups;
+    struct transaction_metrics transactions;
     /* Of the node; filled on lane 0. */
     uint32_t node_id, n_lanes;
     uint64_t incarnation, uptime_ms, disk_free, map_version;

@@ -104,6 +104,12 @@ static const struct metric_advice {
      "A Kafka consumer group is falling behind. It will miss records that expire unread.",
      "Start more consumers, or add partitions.", "SluiceKafkaGroupLags",
      "sluice_kafka_group_lag_seconds > 3600 and sluice_kafka_group_members > 0", "10m", "warning"},
+    {"transaction_delay_seconds", "above 5 minutes",
+     "An open Kafka transaction delays the readers of a stream.",
+     "Check its producer, or run 'sluice transaction abort' with the id in the label transaction.",
+     "SluiceTransactionDelaysReaders",
+     "max by (job, account, stream, transaction) (sluice_transaction_delay_seconds) > 300", "1m",
+     "warning"},
     {"kafka_coordinator_used_percent", "above 80",
      "At 100, new groups may lose their offsets when they are idle.",
      "Delete Kafka consumer groups that you no longer need.", "SluiceKafkaCoordinatorFull",
@@ -278,6 +284,7 @@ static char *all_metrics_text(void)
     m->n_applications = m->applications_max = 1;
     struct kafka_group_sample group = {.label = "g", .account = "000000000000", .lag_known = true};
     m->kafka_groups = (struct kafka_group_stats){.samples = &group, .n_samples = 1};
+    m->transactions.n_delays = 1;
     char labels[] = "namespace=\"a\",metric=\"m\",dimensions=\"\",unit=\"\",account=\"a\"";
     struct metric_sum series = {.labels = labels};
     m->cloudwatch = &series;

@@ -26,9 +26,12 @@ static struct metric_families find_families(const char *text)
     struct metric_families f = {0};
     size_t cap = 0;
     for (const char *p = strstr(text, type_mark); p != NULL; p = strstr(p, type_mark)) {
+        bool starts_line = p == text || p[-1] == '\n'; /* a label can contain the mark */
         p += strlen(type_mark);
-        ARRAY_GROW(f.names, f.n, cap, 256);
-        f.names[f.n++] = p;
+        if (starts_line) {
+            ARRAY_GROW(f.names, f.n, cap, 256);
+            f.names[f.n++] = p;
+        }
     }
     return f;
 }

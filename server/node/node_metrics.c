@@ -38,6 +38,7 @@ struct part {
     struct application_stats *applications;
     size_t n_applications;
     struct kafka_group_stats kafka_groups;
+    struct transaction_metrics transactions;
     struct metric_sum *cloudwatch;
     size_t n_cloudwatch;
     struct kafka_metrics kafka;
@@ -222,6 +223,7 @@ static void part_back(struct lane *zero, void *arg)
     g->sum.store_unreadable += p->store_unreadable;
     add_applications(&g->sum, p);
     kafka_group_stats_merge(&g->sum.kafka_groups, &p->kafka_groups);
+    transaction_metrics_merge(&g->sum.transactions, &p->transactions);
     add_cloudwatch(&g->sum, p);
     pool_totals_merge(&g->sum.pools, &p->pools);
     free(p);
@@ -243,6 +245,7 @@ static void part_here(struct lane *l, void *arg)
         links_stats(groups_links(l->groups), &p->links);
         p->applications = application_stats(l, &p->n_applications);
         p->kafka_groups = kafka_group_stats_collect(l);
+        transaction_metrics_collect(&p->transactions, l);
         p->store_unreadable = tier_scrub_count_damage(l);
     }
     p->has_kafka = l->kafka != NULL;

@@ -6,7 +6,7 @@
 #include "server/kafka/groups/summary.h"
 #include "server/shard/shard.h"
 
-static void escape_label(const char *name, char *out)
+void kafka_escape_label(const char *name, char *out)
 {
     for (; *name != '\0'; name++) {
         if (strchr("\"\\\n", *name) != NULL) {
@@ -22,7 +22,7 @@ static struct kafka_group_sample sample_group(const struct kafka_group *g)
     struct kafka_group_sample sample = {.members = g->members.n,
                                         .live = kafka_group_is_live(g),
                                         .generation = (uint64_t)g->generation};
-    escape_label(g->name, sample.label);
+    kafka_escape_label(g->name, sample.label);
     memcpy(sample.account, g->table->account, sizeof sample.account);
     for (size_t i = 0; i < g->n_lags; i++) {
         sample.lag_known |= g->lags[i].lag_known;

@@ -27,5 +27,7 @@ struct kafka_group_stats {
 struct kafka_group_stats kafka_group_stats_collect(const struct lane *l);
 /* Adds `part` to `sum`, and frees its samples. */
 void kafka_group_stats_merge(struct kafka_group_stats *sum, struct kafka_group_stats *part);
+/* Escapes a name for a Prometheus label. `out` needs twice the name's length, plus one byte. */
+void kafka_escape_label(const char *name, char *out);
 
 #endif
