@@ -102,6 +102,10 @@
       MESSAGE, READS) \
     X(KAFKA_GROUP_CHANGE, 154, kafka_group_change, kafka_group_change, kafka_group_change_reply, \
       CALL, kafka_group_change, MESSAGE, CHANGES) \
+    X(KAFKA_TRANSACTIONS, 164, kafka_transactions, kafka_transactions, kafka_transactions_reply, \
+      CALL, kafka_transactions, MESSAGE, READS) \
+    X(KAFKA_TRANSACTION_ABORT, 166, kafka_transaction_abort, kafka_transaction_abort, \
+      kafka_transactions_reply, CALL, kafka_transaction_abort, MESSAGE, CHANGES) \
     X(TRANSACTION_END, 158, transaction_end, transaction_end, empty, OWN, transaction_end, NONE, \
       CHANGES) /* only from a node */ \
     X(JOB_METRICS, 156, job_metrics, job_metrics, empty, CALL, control, MESSAGE, READS) \

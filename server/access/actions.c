@@ -540,6 +540,23 @@ static void kafka_group_change(struct actions *a)
     need(a, actions_of_kafka_group(deletes ? KAFKA_GROUP_DELETE : KAFKA_GROUP_RESET));
 }
 
+static void kafka_transactions(struct actions *a)
+{
+    static const struct action_choice list = {{ALL("kinesis:ListStreams")}};
+    const Sluice__KafkaTransactions *m = (const Sluice__KafkaTransactions *)a->message;
+    a->subject.account = m->account;
+    a->subject.kafka_group = m->id;
+    need(a, m->id[0] == '\0' ? &list : actions_of_kafka_group(KAFKA_TRANSACTION_DESCRIBE));
+}
+
+static void kafka_transaction_abort(struct actions *a)
+{
+    const Sluice__KafkaTransactionAbort *m = (const Sluice__KafkaTransactionAbort *)a->message;
+    a->subject.account = m->account;
+    a->subject.kafka_group = m->id;
+    need(a, actions_of_kafka_group(KAFKA_TRANSACTION_ABORT));
+}
+
 /* ---- the cluster ---- */
 
 static void cluster_status(struct actions *a)

@@ -308,8 +308,11 @@ static void send_by_client(struct api_call *a, const char *stream, uint32_t shar
     if (client == NULL) {
         return;
     }
+    bool aborts = a->kind == FRAME_KAFKA_TRANSACTION_ABORT; /* a retry could hit the next one */
     const struct sluice_call_options o = {.stream = stream[0] != '\0' ? stream : NULL,
                                           .shard = shard,
+                                          .once = aborts,
+                                          .patient = aborts,
                                           .timeout_ms = CALL_MS,
                                           .payload = payload,
                                           .payload_len = strlen(payload)};

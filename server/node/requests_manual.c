@@ -45,6 +45,8 @@ static const struct {
     {FRAME_PING, "Check that the node responds"},
     {FRAME_KAFKA_GROUPS, "List Kafka consumer groups, or describe one with its lag"},
     {FRAME_KAFKA_GROUP_CHANGE, "Reset or delete a Kafka consumer group"},
+    {FRAME_KAFKA_TRANSACTIONS, "List Kafka transactions, or describe one with its participants"},
+    {FRAME_KAFKA_TRANSACTION_ABORT, "Abort a Kafka transaction and fence its producer"},
     {FRAME_CONSUMER_REGISTER, "Register a consumer"},
     {FRAME_CONSUMER_REMOVE, "Remove a consumer"},
     {FRAME_CONSUMER_LIST, "List a stream's consumers"},

@@ -226,6 +226,8 @@ bool request_read_shard(struct request *r, const struct frame *f);
 void request_kafka_coordinate(struct request *r, const struct frame *f);
 void request_kafka_groups(struct request *r, const struct frame *f);
 void request_kafka_group_change(struct request *r, const struct frame *f);
+void request_kafka_transactions(struct request *r, const struct frame *f);
+void request_kafka_transaction_abort(struct request *r, const struct frame *f);
 void request_transaction_end(struct request *r, const struct frame *f);
 void request_topic_config(struct request *r, const struct frame *f); /* server/kafka/admin/ */
 /* request_subscribe.c */
