@@ -19,6 +19,7 @@
 #include "client/cli/jobs/job_options.h"
 #include "client/cli/jobs/log_group.h"
 #include "client/cli/streams/app_skip.h"
+#include "client/cli/streams/transaction.h"
 #include "client/cli/undo.h"
 #include "proto/util/heap.h"
 #include "proto/version.h"
@@ -33,6 +34,7 @@ const struct cli_command *const cli_commands[] = {
     &cli_consumer_register, &cli_consumer_list, &cli_consumer_remove,
     &cli_app_list, &cli_app_describe, &cli_app_leases, &cli_app_lag, &cli_app_tables, &cli_app_items, &cli_app_reset, &cli_app_skip_lost, &cli_app_streams, &cli_app_delete,
     &cli_group_list, &cli_group_describe, &cli_group_lag, &cli_group_reset, &cli_group_delete,
+    &cli_transaction_list, &cli_transaction_describe, &cli_transaction_abort,
     &cli_delivery_create, &cli_delivery_list, &cli_delivery_describe, &cli_delivery_update, &cli_delivery_pause, &cli_delivery_resume, &cli_delivery_delete, &cli_delivery_logs,
     &cli_delivery_skip, &cli_delivery_test,
     &cli_function_create, &cli_function_list, &cli_function_describe, &cli_function_update, &cli_function_invoke, &cli_function_pause, &cli_function_resume, &cli_function_delete, &cli_function_logs,

@@ -38,6 +38,7 @@ static const struct overview_row right_rows[] = {
     {"sql", "Query streams with SQL"},
     {"query", "Manage continuous queries"},
     {"transform", "Transform exactly once"},
+    {"transaction", "Manage Kafka transactions"},
     {"delivery", "Deliver to data stores"},
     {"function", "Manage functions"},
     {"mapping", "Feed streams to functions"},

@@ -7,6 +7,7 @@
 #include "client/cli/streams/stream_removal.h"
 #include "client/cli/streams/stream_replicas.h"
 #include "client/cli/streams/stream_topic.h"
+#include "client/cli/streams/transaction.h"
 
 #include <stdlib.h>
 
@@ -55,8 +56,10 @@ static json_t *stream_json(const Sluice__StreamInfo *s)
 static int print_stream(struct cli *c, const Sluice__StreamInfo *s)
 {
     json_t *compaction = stream_compaction_status(c, s);
+    json_t *delays = transaction_find_delays(c, s);
     if (c->json) {
         json_t *j = stream_json(s);
+        json_object_set_new(j, "delays", delays);
         if (compaction != NULL) {
             json_object_set_new(j, "compaction", compaction);
         }
@@ -94,6 +97,8 @@ static int print_stream(struct cli *c, const Sluice__StreamInfo *s)
     stream_topic_print(s);
     stream_compaction_print(compaction);
     json_decref(compaction);
+    transaction_print_delays(delays);
+    json_decref(delays);
     if (s->key[0] != '\0') {
         char key[37];
         cli_uuid(&s->key_id, key);
