@@ -10,6 +10,7 @@ import { pipeline } from "./pages/pipeline";
 import { quotas } from "./pages/quotas";
 import { sql } from "./pages/sql";
 import { streams } from "./pages/streams";
+import { transactions } from "./pages/transactions";
 import { usage } from "./pages/usage";
 
 export interface Where {
@@ -30,6 +31,7 @@ export const pages: PageKind[] = [
   { path: "pipeline", name: "Pipeline", action: "kinesis:ListStreams", open: pipeline },
   { path: "streams", name: "Streams", action: null, open: streams },
   { path: "applications", name: "Applications", action: "kinesis:ListStreams", open: applications },
+  { path: "transactions", name: "Transactions", action: "kinesis:ListStreams", open: transactions },
   ...jobPages,
   { path: "sql", name: "SQL", action: "kinesis:ListStreams", open: sql },
   { path: "usage", name: "Usage", action: "sluice:GetUsage", open: usage },
