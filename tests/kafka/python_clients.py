@@ -156,20 +156,6 @@ def patterns_include_the_internal_topic() -> None:
     consumer.close()
 
 
-def transactions_fail() -> None:
-    if os.environ["KAFKA_SERVER"] != "sluice":
-        return
-    producer = confluent_kafka.Producer({"bootstrap.servers": SERVERS, "transactional.id": "t"})
-    try:
-        producer.init_transactions(60)
-        check("a transactional producer fails", False)
-    except confluent_kafka.KafkaException as exception:
-        error = exception.args[0]
-        equal("the error", error.name(), "TRANSACTIONAL_ID_AUTHORIZATION_FAILED")
-        check("it is fatal, so the client does not retry", error.fatal())
-        check("it gives the reason", "support" in error.str(), error.str())
-
-
 run(
     "Python clients",
     kafka_python_writes,
@@ -179,5 +165,4 @@ run(
     kafka_python_reads,
     aiokafka_reads,
     patterns_include_the_internal_topic,
-    transactions_fail,
 )

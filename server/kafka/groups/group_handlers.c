@@ -4,7 +4,7 @@
 #include "server/kafka/groups/requests.h"
 #include "server/kafka/handlers.h"
 #include "server/kafka/topic_lookup.h"
-#include "server/shard/transactions.h"
+#include "server/kafka/transaction_access.h"
 
 enum { FETCH_HAS_ERROR_VERSION = 2, FETCH_LISTS_GROUPS_VERSION = 8 };
 
@@ -232,23 +232,12 @@ void kafka_handle_offset_commit(struct kafka_call *call)
     kafka_relay_start(call, plan);
 }
 
-static int16_t check_transactional_id(struct kafka_call *call, const char *id)
-{
-    const struct kafka_group_caller caller = {call->lane, call->caller, call->account};
-    if (!transactional_id_is_valid(id, strlen(id))) {
-        return KAFKA_E_INVALID_REQUEST;
-    }
-    if (!kafka_group_allows(&caller, KAFKA_TRANSACTION_USE, id)) {
-        return KAFKA_E_TRANSACTIONAL_ID_AUTHORIZATION_FAILED;
-    }
-    return call->lane->map->level < FEATURE_LEVEL_TRANSACTIONS ? KAFKA_E_COORDINATOR_NOT_AVAILABLE
-                                                               : 0;
-}
-
 void kafka_handle_txn_offset_commit(struct kafka_call *call)
 {
     const struct kafka_txn_offset_commit_request *q = call->request;
-    int16_t error = check_transactional_id(call, q->transactional_id);
+    const char *message;
+    int16_t error =
+        kafka_transaction_check_access(call, KAFKA_TRANSACTION_USE, q->transactional_id, &message);
     if (error != 0) {
         kafka_group_response_fail(call->api, q, call->response, &call->arena, error);
         kafka_call_respond(call);

@@ -5,8 +5,6 @@ import java.util.function.BooleanSupplier;
 import org.apache.kafka.clients.admin.*;
 import org.apache.kafka.clients.consumer.*;
 import org.apache.kafka.clients.producer.*;
-import org.apache.kafka.common.KafkaException;
-import org.apache.kafka.common.errors.TransactionalIdAuthorizationException;
 import org.apache.kafka.common.header.Headers;
 import org.apache.kafka.common.serialization.*;
 
@@ -106,15 +104,9 @@ public class Clients {
               offsets.values().stream().mapToLong(o -> o.offset()).sum(), (long) produced);
     }
 
-    static void refuseTransactions() {
-        Throwable cause = null;
-        try (var producer = producer(Map.of("transactional.id", name))) {
-            producer.initTransactions();
-        } catch (KafkaException e) {
-            cause = e.getCause() != null ? e.getCause() : e;
-        }
-        equal("transactions fail without a timeout", cause == null ? null : cause.getClass(),
-              TransactionalIdAuthorizationException.class);
+    static void describeFeatures(Admin admin) throws Exception {
+        var features = admin.describeFeatures().featureMetadata().get().finalizedFeatures();
+        equal("KIP-890", features.get("transaction.version").maxVersionLevel(), (short) 2);
     }
 
     public static void main(String[] args) throws Exception {
@@ -125,9 +117,7 @@ public class Clients {
             admin.createTopics(List.of(topic)).all().get();
             sharePartitions(admin);
             resume(admin);
-        }
-        if (System.getenv("KAFKA_SERVER").equals("sluice")) {
-            refuseTransactions();
+            describeFeatures(admin);
         }
         System.out.printf("%s: %d checks, %d failed%n", name, checks, failures);
     }

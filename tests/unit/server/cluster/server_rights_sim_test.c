@@ -184,6 +184,7 @@ STORY(whatever_he_sends)
         {FRAME_SCHEMA_GET, &(Sluice__SchemaGet)SLUICE__SCHEMA_GET__INIT},
         {FRAME_STREAM_TRIM, &trim},
         {FRAME_COMPACTION, &compaction}, {FRAME_COMPACTION_TRIM, &compaction},
+        {FRAME_TRANSACTION_END, &(Sluice__TransactionEnd)SLUICE__TRANSACTION_END__INIT},
         {FRAME_KAFKA_COORDINATE, &(Sluice__KafkaCoordinate)SLUICE__KAFKA_COORDINATE__INIT},
         {FRAME_KAFKA_GROUPS, &(Sluice__KafkaGroups)SLUICE__KAFKA_GROUPS__INIT},
         {FRAME_KAFKA_GROUP_CHANGE, &(Sluice__KafkaGroupChange)SLUICE__KAFKA_GROUP_CHANGE__INIT},

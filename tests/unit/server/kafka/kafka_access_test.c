@@ -54,7 +54,7 @@ static int32_t send_sample(struct kafka_client *c, const struct kafka_api *api)
     return kafka_send(c, api->request, by_id ? 5 : api->max_version, sample_request(c, api));
 }
 
-/* Returns true if any 16-bit field is one of the three authorization errors. */
+/* Returns true if any 16-bit field is one of the four authorization errors. */
 static bool has_denial(const struct kafka_type *type, const uint8_t *message)
 {
     bool found = false;
@@ -65,6 +65,7 @@ static bool has_denial(const struct kafka_type *type, const uint8_t *message)
         } else if (f->kind == KAFKA_KIND_INT16) {
             found |= get_u16(value) >= KAFKA_E_TOPIC_AUTHORIZATION_FAILED &&
                      get_u16(value) <= KAFKA_E_CLUSTER_AUTHORIZATION_FAILED;
+            found |= get_u16(value) == KAFKA_E_TRANSACTIONAL_ID_AUTHORIZATION_FAILED;
         }
     }
     return found;
@@ -86,9 +87,9 @@ static bool needs_permission(int key)
 {
     switch (key) {
     case KAFKA_API_DESCRIBE_CLUSTER:
-    case KAFKA_API_INIT_PRODUCER_ID:
     /* These omit what the caller may not see. */
     case KAFKA_API_LIST_GROUPS:
+    case KAFKA_API_LIST_TRANSACTIONS:
     case KAFKA_API_LIST_PARTITION_REASSIGNMENTS:
     case KAFKA_API_LIST_CONFIG_RESOURCES:
     /* These have the same result for every caller. */
@@ -96,8 +97,6 @@ static bool needs_permission(int key)
     case KAFKA_API_DELETE_ACLS:
     case KAFKA_API_ALTER_USER_SCRAM_CREDENTIALS:
     case KAFKA_API_DESCRIBE_DELEGATION_TOKEN:
-    case KAFKA_API_LIST_TRANSACTIONS:
-    case KAFKA_API_DESCRIBE_TRANSACTIONS:
         return false;
     default:
         return !is_public(key);

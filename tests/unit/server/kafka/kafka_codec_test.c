@@ -128,6 +128,30 @@ static void test_malformed_values(void **state)
     }
 }
 
+#define NO_VERSIONS "\0\0\1\0\0\0\0" /* the untagged fields of an ApiVersions response */
+
+static void test_tagged_fields(void **state)
+{
+    (void)state;
+    const struct kafka_type *type = &kafka_api_versions_response_type;
+    const struct kafka_bytes all = BYTES(NO_VERSIONS "\3"
+                                                     "\0\10\2\2s\0\1\0\2\0"
+                                                     "\1\10\0\0\0\0\0\0\0\5"
+                                                     "\2\10\2\2t\0\4\0\3\0");
+    check_message(type, 3, all);
+    const struct kafka_api_versions_response *r = decode(type, 3, all);
+    assert_true(r->supported_features->max_version == 2 && r->finalized_features_epoch == 5);
+    assert_int_equal(r->finalized_features->max_version_level, 4);
+    struct out_buffer out = {0};
+    assert_true(kafka_encode(type, 2, r, &out));
+    assert_output(&out, BYTES("\0\0\0\0\0\0\0\0\0\0"));
+
+    r = decode(type, 3, BYTES(NO_VERSIONS "\1\3\1\1")); /* an unknown tag */
+    assert_int_equal(r->finalized_features_epoch, -1);
+    const struct kafka_bytes wrong_length = BYTES(NO_VERSIONS "\1\1\7\0\0\0\0\0\0\0\5");
+    assert_int_equal(try_decode(type, 3, wrong_length), SLUICE_E_PROTOCOL);
+}
+
 static void test_limits(void **state)
 {
     (void)state;
@@ -229,6 +253,7 @@ int main(void)
         cmocka_unit_test(test_every_version_of_every_message),
         cmocka_unit_test(test_values_and_defaults),
         cmocka_unit_test(test_malformed_values),
+        cmocka_unit_test(test_tagged_fields),
         cmocka_unit_test(test_limits),
         cmocka_unit_test(test_headers_and_splices),
         cmocka_unit_test(test_plain),

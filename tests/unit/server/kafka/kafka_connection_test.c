@@ -36,10 +36,11 @@ STORY(a_newer_client_gets_the_versions_in_version_0)
     int32_t id = KAFKA_SEND(c, 9, &versions);
     c->sent[id].version = 0;
     const struct kafka_api_versions_response *r = kafka_await(c, id, 1000);
-    CHECK(r != NULL && r->error_code == 35 && r->n_api_keys == KAFKA_API_COUNT);
-    CHECK(r->api_keys[0].api_key == KAFKA_API_PRODUCE && r->api_keys[0].min_version == 0);
+    CHECK(r != NULL && r->error_code == 35 && r->n_api_keys == 1);
+    CHECK(r->api_keys->api_key == KAFKA_API_API_VERSIONS && r->api_keys->max_version == 3);
     r = KAFKA_CALL(c, 3, &versions);
-    CHECK(r->error_code == 0);
+    CHECK(r->error_code == 0 && r->n_api_keys == KAFKA_API_COUNT);
+    CHECK(r->api_keys[0].api_key == KAFKA_API_PRODUCE && r->api_keys[0].min_version == 0);
 }
 
 STORY(a_bad_request_closes_only_its_connection)

@@ -483,7 +483,7 @@ STORY(users_share_the_request_memory_of_a_coordinator)
     flood_coordinator(w, "kafka_group_request_bytes", 64 << 10);
 }
 
-STORY(find_coordinator_names_the_leader_and_refuses_transactions)
+STORY(find_coordinator_names_the_leader_and_refuses_share_groups)
 {
     struct kafka_client *c = open_cluster(w);
     CHECK(commit(c, outsider("g"), 1) == 0);
@@ -491,10 +491,10 @@ STORY(find_coordinator_names_the_leader_and_refuses_transactions)
     struct kafka_find_coordinator_request q = {.key = "g"};
     const struct kafka_find_coordinator_response *r = KAFKA_CALL(c, 3, &q);
     CHECK(r->error_code == 0 && r->node_id == (int32_t)node + 1 && r->port == KAFKA_TEST_PORT);
-    q.key_type = 1;
+    q.key_type = 2;
     r = KAFKA_CALL(c, 3, &q);
-    CHECK(r->error_code == KAFKA_E_TRANSACTIONAL_ID_AUTHORIZATION_FAILED);
-    CHECK(strstr(r->error_message, "does not support transactions") != NULL);
+    CHECK(r->error_code == KAFKA_E_INVALID_REQUEST);
+    CHECK(strstr(r->error_message, "only for consumer groups and transactions") != NULL);
 }
 
 static void on_stopped(void *count)
@@ -539,7 +539,7 @@ int main(void)
         cmocka_unit_test(a_user_needs_permissions_on_the_group_and_the_topic),
         cmocka_unit_test(users_share_the_queue_of_a_coordinator),
         cmocka_unit_test(users_share_the_request_memory_of_a_coordinator),
-        cmocka_unit_test(find_coordinator_names_the_leader_and_refuses_transactions),
+        cmocka_unit_test(find_coordinator_names_the_leader_and_refuses_share_groups),
         cmocka_unit_test(nodes_stop_while_members_wait),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

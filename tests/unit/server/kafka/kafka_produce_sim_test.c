@@ -231,13 +231,6 @@ STORY(invalid_requests_store_nothing)
         q->topic_data->partition_data->index = partition;
         CHECK(outcome(c, KAFKA_SEND(c, 9, q))->error_code == KAFKA_E_UNKNOWN_TOPIC_OR_PARTITION);
     }
-    q->topic_data->partition_data->index = 0;
-    q->transactional_id = "t";
-    const int16_t refused = KAFKA_E_TRANSACTIONAL_ID_AUTHORIZATION_FAILED;
-    CHECK(outcome(c, KAFKA_SEND(c, 9, q))->error_code == refused);
-    const struct kafka_init_producer_id_request init = {.transactional_id = "t"};
-    const struct kafka_init_producer_id_response *r = KAFKA_CALL(c, 4, &init);
-    CHECK(r->error_code == refused && r->producer_id == -1);
     CHECK(log_counts_to(c, 0));
 }
 

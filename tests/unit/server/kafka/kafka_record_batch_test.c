@@ -294,7 +294,7 @@ static void test_invalid_fields(void **state)
         {16, 1, KAFKA_E_INVALID_RECORD}, /* magic */
         {22, 5, KAFKA_E_UNSUPPORTED_COMPRESSION_TYPE},
         {22, 8, KAFKA_E_INVALID_TIMESTAMP},
-        {22, 16, KAFKA_E_TRANSACTIONAL_ID_AUTHORIZATION_FAILED},
+        {22, 16, KAFKA_E_NONE},             /* transactional */
         {22, 32, KAFKA_E_INVALID_RECORD},   /* a control batch */
         {26, 3, KAFKA_E_INVALID_RECORD},    /* last offset delta */
         {51, 0x80, KAFKA_E_INVALID_RECORD}, /* epoch */
