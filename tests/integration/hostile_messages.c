@@ -125,6 +125,7 @@ static void empty_messages(struct hostile *h)
                     kind == FRAME_LOG_GROUP_LIST || kind == FRAME_CONFIG_LIST ||
                     kind == FRAME_CLUSTER_CHECK || /* a check that stops nothing */
                     kind == FRAME_SIGN_ON || /* lists the providers */
+                    kind == FRAME_KAFKA_TRANSACTIONS ||
                     kind == FRAME_QUOTA_LIST || kind == FRAME_ACTIVITY ||
                     kind == FRAME_KEY_CHANGE; /* makes a key */
         if (good || kind == FRAME_CREDIT || !is_request(kind)) { /* which is not answered */
@@ -133,8 +134,7 @@ static void empty_messages(struct hostile *h)
         char what[64];
         snprintf(what, sizeof what, "kind %d without fields", kind);
         send_frame(fd, (uint8_t)kind, 1, NULL, NULL, 0);
-        /* only a node's front, or a job, may send these */
-        if (kind == FRAME_KAFKA_COORDINATE || kind == FRAME_JOB_METRICS) {
+        if (kind == FRAME_JOB_METRICS) { /* only a job may send it */
             expect_error(h, fd, what, false, CODES(SLUICE_E_DENIED));
             continue;
         }

@@ -33,6 +33,7 @@ OUTCOMES = {
     "TOPIC_AUTHORIZATION_FAILED": DENIED,
     "GROUP_AUTHORIZATION_FAILED": DENIED,
     "CLUSTER_AUTHORIZATION_FAILED": DENIED,
+    "TRANSACTIONAL_ID_AUTHORIZATION_FAILED": DENIED,
     "SASL_AUTHENTICATION_FAILED": UNAUTHENTICATED,
     "UNKNOWN_TOPIC_OR_PARTITION": NOT_FOUND,
     "UNKNOWN_TOPIC_ID": NOT_FOUND,
@@ -149,7 +150,8 @@ class Connection:
             return Response(UNAUTHENTICATED, {"message": "disconnected"}, raw)
         start = 4 + (codec.flexible and operation != "ApiVersions")
         body = codec.read(api.response, io.BytesIO(raw[start:]))
-        error = ERRORS[next(filter(None, find_values(body, "error_code")), 0)]
+        codes = [*find_values(body, "error_code"), *find_values(body, "partition_error_code")]
+        error = ERRORS[next(filter(None, codes), 0)]
         body["message"] = next(filter(None, find_values(body, "error_message")), "")
         return Response(OUTCOMES.get(error, error), body, raw)
 
@@ -180,17 +182,17 @@ def send_once(user: User, node: int, operation: str, request: Message) -> Respon
     return response
 
 
-def list_groups(user: User, nodes: list[int], request: Message) -> Response:
-    """Queries every node, because each lists only some of the groups."""
-    parts = [send_once(user, node, "ListGroups", request) for node in nodes]
+def list_everywhere(user: User, nodes: list[int], operation: str, request: Message) -> Response:
+    """Queries every node, because each lists only some of the groups or transactions."""
+    parts = [send_once(user, node, operation, request) for node in nodes]
     outcome = next((part.outcome for part in parts if part.outcome != OK), OK)
     return Response(outcome, {"nodes": [p.body for p in parts]}, b"".join(p.raw for p in parts))
 
 
 def send(user: User, nodes: list[int], operation: str, request: Message) -> Response:
     """Sends a request to the first of the nodes, or to the next while it is not the leader."""
-    if operation == "ListGroups":
-        return when_available(operation, lambda: list_groups(user, nodes, request))
+    if operation in ("ListGroups", "ListTransactions"):
+        return when_available(operation, lambda: list_everywhere(user, nodes, operation, request))
     order = list(nodes)
 
     def attempt() -> Response:

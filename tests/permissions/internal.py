@@ -201,10 +201,11 @@ def run(checker):
         run_owner(checker, owner, names)
     run_parts(checker)
     run_table_deletion(checker)
-    for name in [f"@kafka:{n}" for n in range(16)] + ["@future:x", ">future:x"]:
+    slots = [f"@{kind}:{n}" for kind in ("kafka", "transactions") for n in range(16)]
+    for name in [*slots, "@future:x", ">future:x"]:
         request = "console", "items", {"stream": name, "limit": 100}
         send(checker, "everything", name, request, {DENIED}, "everything")
-    for name in ["@kafka:0", *(name for names in streams.values() for name in names)]:
+    for name in [slots[0], slots[-1], *(name for names in streams.values() for name in names)]:
         for request in plain_uses(t, name):
             if send(checker, "everything", name, request, None, "everything").outcome == OK:
                 checker.report(f"{request[0]} {request[1]}", "everything", f"accepts {name}")

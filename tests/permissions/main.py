@@ -23,6 +23,7 @@ import table_native_access
 import table_native_jobs
 import table_releases
 import table_services
+import table_transactions
 from checker import Checker, split
 from common import UNSUPPORTED, SetupError
 from entry import Entry
@@ -45,10 +46,12 @@ def product_operations():
 def all_entries(operations):
     native = table_native.ENTRIES + table_native_access.ENTRIES + table_native_jobs.ENTRIES
     native += table_iam.NATIVE + table_kafka.NATIVE + table_releases.NATIVE
+    native += table_transactions.NATIVE
     native += table_logs.NATIVE + internal.NATIVE
     entries = native + table_console.from_native(native) + table_console.ROUTES
     entries += table_iam.ENTRIES + table_releases.ENTRIES
-    for table in table_kinesis, table_kms, table_jobs, table_services, table_kafka:
+    kafka_tables = table_kafka, table_transactions
+    for table in table_kinesis, table_kms, table_jobs, table_services, *kafka_tables:
         entries += table.ENTRIES
     entries += table_logs.ENTRIES
     # An operation that gets an implementation drops out of this list, and then needs an entry.

@@ -103,6 +103,8 @@ def take(world):
         state[f"shards of {name}"] = [(one.get("shard"), one.get("open")) for one in shards]
     state["object store"] = store_state(world)
     state["Kafka group"] = group_state(world)
+    described = {"transactional_ids": [world.victim.transaction]}
+    state["Kafka transaction"] = world.must("kafka", "DescribeTransactions", described)
     nodes = world.native("cluster_status")["nodes"]
     state["nodes"] = [(one["id"], one.get("state") == "DRAINING") for one in nodes if one["id"] < 9]
     path = world.victim.function_path(world.victim.connection)

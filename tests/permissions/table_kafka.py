@@ -23,9 +23,9 @@ DELETE = "sluice:DeleteApplication kafka_group"
 FIND = "sluice:UseApplication|DescribeApplication|ResetApplication|DeleteApplication kafka_group"
 TIMEOUT = {"timeout_ms": 60000}
 TOPIC_RESOURCE = 2
+TRANSACTIONAL = 0x10
 STATUS = "sluice:GetClusterStatus *"
 METADATA_LOG = {"topic_name": "__cluster_metadata", "partitions": [{}]}
-NO_TRANSACTIONS = "TRANSACTIONAL_ID_AUTHORIZATION_FAILED"
 
 Builder = Callable[[Tenant], Message]
 
@@ -45,9 +45,11 @@ def lists(field: str) -> Callable[[Response], str]:
     return functools.partial(list_verdict, field=field, name="victim")
 
 
-def produce(t: Tenant) -> Message:
+def produce(t: Tenant, producer: int = -1) -> Message:
+    """With a producer id, the batch is the first of a transaction."""
+    attributes, first = (TRANSACTIONAL, 0) if producer >= 0 else (0, -1)
     now, record = int(time.time() * 1000), b"\x12\0\0\0\x02k\x04{}\0"
-    body = struct.pack(">hiqqqhii", 0, 0, now, now, -1, -1, -1, 1) + record
+    body = struct.pack(">hiqqqhii", attributes, 0, now, now, producer, first, first, 1) + record
     batch = struct.pack(">qiibI", 0, len(body) + 9, -1, 2, wire.crc32c(body)) + body
     topic = {"name": t.stream, "partition_data": [{"records": batch}]}
     return {"acks": -1, "topic_data": [topic], **TIMEOUT}
@@ -166,29 +168,16 @@ CLUSTER = [
     kafka("AlterClientQuotas", "sluice:ChangeQuotas *", lambda t: {"entries": [NO_DEFAULT_RATE]}),
     kafka("DescribeQuorum", STATUS, lambda t: {"topics": [METADATA_LOG]}),
     kafka("InitProducerId", "", lambda t: {"transactional_id": None}, own_account=True),
-    kafka(
-        "InitProducerId transaction",
-        "",
-        lambda t: {"transactional_id": "t"},
-        closed=NO_TRANSACTIONS,
-    ),
 ]
 ABSENT_FEATURES = [
     kafka("DescribeAcls", STATUS, lambda t: {}, control="SECURITY_DISABLED"),
     kafka("DescribeUserScramCredentials", STATUS, lambda t: {"users": None}),
-    kafka("ListTransactions", "", lambda t: {}, own_account=True),
     kafka("CreateAcls", "", lambda t: {"creations": [{}]}, closed="SECURITY_DISABLED"),
     kafka("DeleteAcls", "", lambda t: {"filters": [{}]}, closed="SECURITY_DISABLED"),
     kafka(
         "AlterUserScramCredentials", "", lambda t: {"upsertions": [{}]}, closed="POLICY_VIOLATION"
     ),
     kafka("DescribeDelegationToken", "", lambda t: {}, closed="DELEGATION_TOKEN_AUTH_DISABLED"),
-    kafka(
-        "DescribeTransactions",
-        "",
-        lambda t: {"transactional_ids": ["t"]},
-        closed="TRANSACTIONAL_ID_NOT_FOUND",
-    ),
 ]
 RECORDS = [
     kafka("Produce", f"{PUT} stream", produce),

@@ -39,6 +39,7 @@ ARN_FORMS = {
     "channel": ("kinesis", "channel/"),
     "application": ("sluice", "application/"),
     "group": ("sluice", "kafka-group/"),
+    "transaction": ("sluice", "kafka-transaction/"),
     "connection": ("sluice", "connection/"),
     "key": ("kms", "key/"),
     "alias": ("kms", ""),
@@ -86,6 +87,7 @@ class Tenant:
         self.world, self.name, self.account = world, name, account
         self.parent, self.fresh = parent, fresh
         self.created, self.ids = {}, parent.ids if parent else {}
+        self.producers = parent.producers if parent else {}  # by transactional id
         self.new = f"{name}-new"  # a name that no resource has
         self.epoch = 1  # of the fenced producer
 
@@ -151,6 +153,9 @@ class Tenant:
         """Returns the fields that address shard 0 of a stream, by default of `stream`."""
         name = name or self.stream
         return {"stream": name, "stream_id": self.stream_id(name), "shard": 0}
+
+    def producer_id(self) -> int:
+        return self.producers[self.transaction]
 
     def compacted_copy(self) -> dict:
         return self.shard(f">compact:{self.stream_id(self.compacted_stream)}")
@@ -338,6 +343,13 @@ class Tenant:
         offset = {"committed_offset": 1, "committed_metadata": self.marker("offset")}
         topic = {"name": self.stream, "partitions": [offset]}
         self.call("kafka", "OffsetCommit", group_id=self.name, topics=[topic])
+        return self.name
+
+    @resource
+    def transaction(self) -> str:
+        """Is a transactional id in epoch 0, without an open transaction."""
+        request = {"transactional_id": self.name, "transaction_timeout_ms": 900000}
+        self.producers[self.name] = self.call("kafka", "InitProducerId", **request)["producer_id"]
         return self.name
 
     @resource
