@@ -169,6 +169,8 @@ size_t kafka_input_buffer(struct kafka_connection *c, void **base);
 void kafka_input_received(struct kafka_connection *c, size_t n);
 /* Starts the calls that may start now. Returns true if a complete request has to wait. */
 bool kafka_input_process(struct kafka_connection *c);
+/* Returns true if the input buffer has a request with this key that has not started. */
+bool kafka_input_has_request(const struct kafka_connection *c, int api_key);
 /* Releases an incomplete request, and stops waiting for memory. */
 void kafka_input_discard(struct kafka_connection *c);
 

@@ -181,3 +181,14 @@ bool kafka_input_process(struct kafka_connection *c)
     }
     return false;
 }
+
+bool kafka_input_has_request(const struct kafka_connection *c, int api_key)
+{
+    for (size_t pos = c->input_start; pos + PREFIX_SIZE <= c->input_end;
+         pos += KAFKA_LENGTH_SIZE + (size_t)be32toh(get_u32(c->input + pos))) {
+        if (be16toh(get_u16(c->input + pos + KAFKA_LENGTH_SIZE)) == api_key) {
+            return true;
+        }
+    }
+    return false;
+}

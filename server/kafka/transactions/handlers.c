@@ -2,6 +2,7 @@
 #include "server/kafka/handlers.h"
 
 #include "proto/util/str.h"
+#include "server/kafka/connection.h"
 #include "server/kafka/groups/discovery.h"
 #include "server/kafka/groups/exchange.h"
 #include "server/kafka/groups/relay.h"
@@ -57,9 +58,11 @@ static int16_t route_part(struct kafka_call *call, int32_t index, struct kafka_g
     return error;
 }
 
+/* An EndTxn that is already waiting is no reaction to this response. It may be a retry on an
+ * abandoned connection, so it must not get the serial (X4). */
 static void learn_serial(struct kafka_call *call, const struct kafka_group_exchange *x)
 {
-    if (x->reply->serial != 0) {
+    if (x->reply->serial != 0 && !kafka_input_has_request(call->connection, KAFKA_API_END_TXN)) {
         kafka_serials_learn(serials_of(call), kafka_transaction_request_id(x->api, x->request),
                             x->reply->serial);
     }

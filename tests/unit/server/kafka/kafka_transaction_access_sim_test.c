@@ -231,7 +231,7 @@ static void limit_account(Sluice__QuotaValues *values)
 
 STORY(a_byte_quota_delays_batches_but_not_the_commit)
 {
-    enum { RECORDS = 1000 };
+    enum { COUNT = 1000 };
     open_cluster(w);
     const struct user ann = create_user(ACCOUNT, "ann", ALL);
     struct test_transactor t = txn_open(connect_as(0, &ann), "a", true);
@@ -240,14 +240,14 @@ STORY(a_byte_quota_delays_batches_but_not_the_commit)
     limit_account(&values);
     for (unsigned node = 0; node < N_NODES; node++) {
         t = take_over(t, node, &ann);
-        CHECK(txn_write(&t, 0, numbered(1 + node * RECORDS, RECORDS)) == 0);
+        CHECK(txn_write(&t, 0, numbered(1 + node * COUNT, COUNT)) == 0);
         const struct kafka_produce_response *r = t.c->sent[t.c->n_sent].response;
         const uint64_t start_ms = now_ms(w);
         CHECK(r->throttle_time_ms > 2000 && txn_end(&t, true) == 0 && now_ms(w) < start_ms + 500);
     }
     const int32_t next = KAFKA_SEND(t.c, 12, txn_produce_request(&t, 0, numbered(0, 1)));
     CHECK(kafka_await(t.c, next, 1000) == NULL && outcome(t.c, next)->error_code == 0);
-    CHECK(txn_counts_to(t.c, 0, 1 + N_NODES * RECORDS));
+    CHECK(txn_counts_to(t.c, 0, 1 + N_NODES * COUNT));
 }
 
 STORY(a_full_account_ends_its_transactions)

@@ -158,6 +158,21 @@ STORY(x4_a_forgotten_serial_costs_one_retry)
     CHECK(txn_end(&all[0], true) == 0 && txn_counts_to(c, 0, ARRAY_LEN(all)));
 }
 
+STORY(x4_a_late_retry_does_not_learn_from_its_original)
+{
+    struct test_transactor t = txn_open(open_topic(w, 1), "a", false);
+    CHECK(txn_write(&t, 0, numbered(0, 1)) == 0);
+    struct kafka_client *abandoned = t.c;
+    t.c = kafka_dial(w, 0);
+    CHECK(txn_end(&t, true) == 0 && txn_write(&t, 0, numbered(9, 1)) == 0);
+    const struct kafka_end_txn_request late = {t.id, t.producer, t.epoch, true};
+    KAFKA_SEND(abandoned, 3, &late);
+    KAFKA_SEND(abandoned, 3, KAFKA_NEW(abandoned, api_versions_request));
+    const struct kafka_end_txn_response *r = KAFKA_CALL(abandoned, 3, &late);
+    CHECK(r->error_code == KAFKA_E_CONCURRENT_TRANSACTIONS);
+    CHECK(txn_end(&t, false) == 0 && txn_counts_to(t.c, 0, 1));
+}
+
 /* ---- the feature level ---- */
 
 static const struct kafka_api_versions_response *get_versions(struct kafka_client *c)
@@ -226,6 +241,7 @@ int main(void)
         cmocka_unit_test(k4_pipelined_batches_keep_their_order_in_each_epoch),
         cmocka_unit_test(each_id_is_listed_by_one_broker_and_described_by_all),
         cmocka_unit_test(x4_a_forgotten_serial_costs_one_retry),
+        cmocka_unit_test(x4_a_late_retry_does_not_learn_from_its_original),
         cmocka_unit_test(x12_nothing_is_announced_or_written_before_the_upgrade),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
