@@ -314,6 +314,7 @@ static void tick(struct env_timer *t)
         shard_batches_tick(l);
         read_pacer_tick(l);
         compaction_tick(l);
+        kafka_coordinators_resume(l);
         connections_tick(l);
         traffic_tick_lane(l);
         unlink_removed_nodes(l);

@@ -81,11 +81,18 @@ bool kafka_group_passes_check(const struct kafka_group_caller *c, enum kafka_gro
     if (check == KAFKA_CHECK_LISTED_GROUP) {
         return kafka_group_may(c, KAFKA_GROUP_DESCRIBE, name);
     }
+    if (check == KAFKA_CHECK_LISTED_TRANSACTION) {
+        return kafka_group_may(c, KAFKA_TRANSACTION_DESCRIBE, name);
+    }
     if (internal_stream_find(name, NULL) != NULL) {
         return false;
     }
     int code =
         rights_shard_by_name(&rights, c->caller, FRAME_POSITION, c->account, name, &asked, reason);
+    if (check == KAFKA_CHECK_USED_TOPIC && code != 0) {
+        code =
+            rights_shard_by_name(&rights, c->caller, FRAME_PUT, c->account, name, &asked, reason);
+    }
     if (check == KAFKA_CHECK_TOPIC) {
         audit_denial(c, code, &asked, reason);
     }

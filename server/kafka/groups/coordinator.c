@@ -267,6 +267,16 @@ void kafka_coordinator_wake(struct kafka_coordinator *c)
     start_batch(c);
 }
 
+void kafka_coordinator_release(struct kafka_coordinator *c, struct kafka_group_ops *ops)
+{
+    bool is_due = *c->deadline_ms <= env_now_ms(c->shard->lane->env);
+    schedule_tick(c);
+    reply_to_all(c, ops, 0);
+    if (is_due) {
+        kafka_coordinator_wake(c);
+    }
+}
+
 static void on_tick_due(struct env_timer *timer)
 {
     start_batch(container_of(timer, struct kafka_coordinator, timer));
@@ -305,13 +315,15 @@ struct kafka_coordinator *kafka_coordinator_find(const struct shard *s)
 static struct kafka_coordinator *open_coordinator(struct shard *s)
 {
     const struct map_stream *own = is_leader(s) ? shard_kafka_groups_stream(s) : NULL;
-    if (own == NULL || !internal_stream_is(own->name, INTERNAL_KAFKA_GROUPS)) {
+    if (own == NULL) {
         return NULL;
     }
     if (s->above != NULL) {
         return kafka_coordinator_find(s);
     }
-    const struct kafka_coordinator_kind *kind = &kafka_group_coordinator_kind;
+    const struct kafka_coordinator_kind *kind = internal_stream_is(own->name, INTERNAL_KAFKA_GROUPS)
+                                                    ? &kafka_group_coordinator_kind
+                                                    : &kafka_transaction_coordinator_kind;
     struct kafka_coordinator *c = xcalloc(1, kind->size);
     if (env_timer_init(s->lane->env, &c->timer, on_tick_due) != 0) {
         free(c);
@@ -327,6 +339,16 @@ static struct kafka_coordinator *open_coordinator(struct shard *s)
     kind->init(c);
     s->above = &c->above;
     return c;
+}
+
+void kafka_coordinators_resume(struct lane *l)
+{
+    for (struct shard *s = LIST_FIRST(&l->shards); s != NULL; s = LIST_NEXT(s, others)) {
+        struct kafka_coordinator *c = open_coordinator(s);
+        if (c != NULL && c->kind == &kafka_transaction_coordinator_kind && !is_loaded(c)) {
+            start_batch(c);
+        }
+    }
 }
 
 void kafka_coordinators_tick(struct lane *l)

@@ -62,6 +62,7 @@ struct kafka_coordinator_kind {
 };
 
 extern const struct kafka_coordinator_kind kafka_group_coordinator_kind;
+extern const struct kafka_coordinator_kind kafka_transaction_coordinator_kind;
 
 /* Returns the shard's coordinator, or NULL. */
 struct kafka_coordinator *kafka_coordinator_find(const struct shard *s);
@@ -70,6 +71,9 @@ struct kafka_coordinator *kafka_coordinator_find(const struct shard *s);
 int kafka_coordinator_prepare(struct kafka_coordinator *c);
 /* Queues a held request for the next batch. */
 void kafka_coordinator_resume(struct kafka_coordinator_request *q);
+/* Follows a changed deadline, and replies to operations that depend on no uncommitted change.
+ * Between batches, it can unload the table. */
+void kafka_coordinator_release(struct kafka_coordinator *c, struct kafka_group_ops *ops);
 /* Runs a batch now, or after the one in flight. It can unload the table. */
 void kafka_coordinator_wake(struct kafka_coordinator *c);
 

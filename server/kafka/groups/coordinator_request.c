@@ -138,7 +138,9 @@ static void send_result(struct kafka_coordinator_request *q)
 
 void kafka_coordinator_request_reply(struct kafka_coordinator_request *q, struct shard *s, int code)
 {
-    if (code == 0) {
+    if (code == 0 && q->refusal != 0) {
+        request_error(q->native, q->refusal, q->refusal_message, 0, RETRY_AFTER_MS);
+    } else if (code == 0) {
         send_result(q);
     } else if (code == SLUICE_E_NOT_LEADER) {
         shard_not_leader(s, q->native);

@@ -16,6 +16,8 @@ struct kafka_coordinator_request {
     Sluice__KafkaCoordinate *message;
     Sluice__KafkaCoordinateReply reply; /* its body is taken from op.encoded */
     bool is_framed;                     /* by kafka_coordinator_request_finish() */
+    int refusal;                        /* an error code that replaces the reply */
+    const char *refusal_message;
     struct kafka_group_caller caller;
     char account[16];
 

@@ -106,22 +106,26 @@ bool kafka_groups_near_share(const struct kafka_groups *t)
 
 /* ---- patterns ---- */
 
+bool kafka_steps_admit(struct fair_pool *steps, uint64_t *second, uint64_t now_ms,
+                       const struct tenant *caller)
+{
+    if (*second != now_ms / 1000) {
+        *second = now_ms / 1000;
+        fair_pool_clear(steps);
+    }
+    const struct fair_usage usage = fair_pool_usage(steps, caller);
+    /* Steps are counted afterward, so another user may have exceeded the whole pool. */
+    bool admitted = usage.user < fair_reserve(usage.limit) || fair_usage_admits(&usage, caller, 1);
+    steps->refusals += !admitted;
+    return admitted;
+}
+
 bool kafka_groups_admit_pattern(const struct kafka_groups *t)
 {
     struct kafka_group_pools *p = t->pools;
-    if (p == NULL || t->op->user == NULL) {
-        return true;
-    }
-    if (p->pattern_second != t->now_ms / 1000) {
-        p->pattern_second = t->now_ms / 1000;
-        fair_pool_clear(&p->pattern_steps);
-    }
-    const struct tenant caller = {.account = t->account, .user = t->op->user};
-    const struct fair_usage usage = fair_pool_usage(&p->pattern_steps, &caller);
-    /* Steps are counted afterward, so another user may have exceeded the whole pool. */
-    bool admitted = usage.user < fair_reserve(usage.limit) || fair_usage_admits(&usage, &caller, 1);
-    p->pattern_steps.refusals += !admitted;
-    return admitted;
+    return p == NULL || t->op->user == NULL ||
+           kafka_steps_admit(&p->pattern_steps, &p->pattern_second, t->now_ms,
+                             &(struct tenant){.account = t->account, .user = t->op->user});
 }
 
 void kafka_groups_count_pattern(const struct kafka_groups *t, size_t steps)

@@ -26,6 +26,9 @@ bool kafka_group_fits_share(const struct kafka_group *g, size_t bytes, bool is_r
 bool kafka_group_nears_share(const struct kafka_group *g);
 bool kafka_groups_near_share(const struct kafka_groups *t);
 
+/* Returns true if the caller has capacity left in a pool that is cleared every second. */
+bool kafka_steps_admit(struct fair_pool *steps, uint64_t *second, uint64_t now_ms,
+                       const struct tenant *caller);
 /* Returns true if the current operation may match a pattern now. */
 bool kafka_groups_admit_pattern(const struct kafka_groups *t);
 void kafka_groups_count_pattern(const struct kafka_groups *t, size_t steps);

@@ -40,10 +40,12 @@ enum {
 };
 
 enum kafka_group_check {
-    KAFKA_CHECK_TOPIC,        /* may the caller read a topic that the request names? */
-    KAFKA_CHECK_LISTED_TOPIC, /* may the caller read a topic that the table found? */
-    KAFKA_CHECK_LISTED_GROUP, /* may the caller describe this group? */
-    KAFKA_CHECK_ADMINISTRATOR /* may the caller exceed a share? */
+    KAFKA_CHECK_TOPIC,              /* may the caller read a topic that the request names? */
+    KAFKA_CHECK_LISTED_TOPIC,       /* may the caller read a topic that the table found? */
+    KAFKA_CHECK_LISTED_GROUP,       /* may the caller describe this group? */
+    KAFKA_CHECK_USED_TOPIC,         /* may the caller read or write a topic that the table found? */
+    KAFKA_CHECK_LISTED_TRANSACTION, /* may the caller describe this transactional id? */
+    KAFKA_CHECK_ADMINISTRATOR       /* may the caller exceed a share? */
 };
 
 /* A request for one group, or ListGroups. The owner has authorized the caller for that group. */

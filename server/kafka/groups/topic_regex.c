@@ -165,22 +165,56 @@ static const char *compile_regex(struct kafka_group_op *op, const char *regex, p
     return groups > GROUPS_MAX ? "the regular expression has more than 128 named groups" : NULL;
 }
 
+/* Returns NULL, or a message about the expression. The matcher must be closed in both cases. */
+static const char *open_matcher(struct kafka_matcher *m, struct kafka_group_op *op,
+                                const char *regex)
+{
+    *m = (struct kafka_matcher){.is_ordered = may_be_ordered(regex)};
+    const char *message = compile_regex(op, regex, &m->code);
+    if (message == NULL) {
+        m->data = pcre2_match_data_create(1, NULL);
+        m->limits = pcre2_match_context_create(NULL);
+        sluice_assert(m->data != NULL && m->limits != NULL); /* like xmalloc() */
+        pcre2_set_callout(m->limits, count_step, m);
+        pcre2_set_match_limit(m->limits, STEPS_MAX);
+        pcre2_set_heap_limit(m->limits, HEAP_MAX_KIB);
+    }
+    return message;
+}
+
+static void close_matcher(struct kafka_matcher *m)
+{
+    pcre2_match_context_free(m->limits);
+    pcre2_match_data_free(m->data);
+    pcre2_code_free(m->code);
+}
+
 const char *kafka_topic_regex_scan(const struct kafka_group *g, struct kafka_group_op *op,
                                    struct kafka_regex_scan *scan)
 {
-    struct kafka_matcher m = {.is_ordered = may_be_ordered(scan->regex)};
-    const char *message = compile_regex(op, scan->regex, &m.code);
+    struct kafka_matcher m;
+    const char *message = open_matcher(&m, op, scan->regex);
     if (message == NULL) {
-        m.data = pcre2_match_data_create(1, NULL);
-        m.limits = pcre2_match_context_create(NULL);
-        sluice_assert(m.data != NULL && m.limits != NULL); /* like xmalloc() */
-        pcre2_set_callout(m.limits, count_step, &m);
-        pcre2_set_match_limit(m.limits, STEPS_MAX);
-        pcre2_set_heap_limit(m.limits, HEAP_MAX_KIB);
         scan_topics(g, op, &m, scan);
     }
-    pcre2_match_context_free(m.limits);
-    pcre2_match_data_free(m.data);
-    pcre2_code_free(m.code);
+    close_matcher(&m);
     return message;
+}
+
+bool kafka_regex_filter(struct kafka_group_op *op, const char *regex,
+                        struct kafka_topic_names *list, size_t steps_max, size_t *steps)
+{
+    struct kafka_matcher m;
+    bool ok = open_matcher(&m, op, regex) == NULL;
+    size_t n = 0;
+    for (size_t i = 0; i < list->n && ok; i++) {
+        enum kafka_regex_result result = match_name(&m, list->names[i]);
+        ok = result != REGEX_UNDECIDED && m.steps_used <= steps_max;
+        list->names[n] = list->names[i];
+        n += result == REGEX_MATCHES;
+    }
+    list->n = n;
+    *steps += m.steps_used;
+    close_matcher(&m);
+    return ok;
 }

@@ -19,5 +19,9 @@ struct kafka_regex_scan {
  * message about the expression. Whether it fails never depends on the topics. */
 const char *kafka_topic_regex_scan(const struct kafka_group *g, struct kafka_group_op *op,
                                    struct kafka_regex_scan *scan);
+/* Removes the names that do not match, and adds the work to *steps. Returns false if the expression
+ * is invalid or takes too many steps. */
+bool kafka_regex_filter(struct kafka_group_op *op, const char *regex,
+                        struct kafka_topic_names *list, size_t steps_max, size_t *steps);
 
 #endif

@@ -1,0 +1,154 @@
+/* The requests that decide a transaction or raise an epoch: InitProducerId, EndTxn and an
+ * operator's abort. */
+#include "proto/error.h"
+#include "server/kafka/transactions/capacity.h"
+#include "server/kafka/transactions/operations.h"
+
+enum { END_RAISES_EPOCH_VERSION = 5 };
+
+int16_t kafka_transaction_check_producer(const struct kafka_transaction *x, int64_t id,
+                                         int64_t epoch)
+{
+    if (x == NULL || id < 0 || (id != x->producer.id && id != x->previous.id)) {
+        return KAFKA_E_INVALID_PRODUCER_ID_MAPPING;
+    }
+    return id == x->producer.id && epoch == x->producer.epoch ? 0 : KAFKA_E_PRODUCER_FENCED;
+}
+
+/* Returns true if the producer may have missed the last raise of its epoch, and is not fenced. */
+static bool is_one_epoch_behind(const struct kafka_transaction *x, int64_t id, int16_t epoch)
+{
+    return x != NULL && id == x->previous.id && epoch == x->previous.epoch &&
+           (x->raise == KAFKA_RAISE_INIT || x->raise == KAFKA_RAISE_END ||
+            x->raise == KAFKA_RAISE_LIMIT);
+}
+
+/* ---- InitProducerId ---- */
+
+static void start_producer(struct kafka_transaction_call *call, enum kafka_raise raise)
+{
+    const struct kafka_init_producer_id_request *q = call->op->request;
+    struct kafka_transaction *x = call->x;
+    if (x->phase == KAFKA_PHASE_ONGOING) {
+        kafka_transaction_decide(x, KAFKA_TRANSACTION_ABORTED);
+    }
+    kafka_transaction_raise_epoch(x, raise);
+    kafka_transaction_set_user(x, call->op->user);
+    x->timeout_ms = (uint32_t)q->transaction_timeout_ms;
+}
+
+int16_t kafka_transaction_init_producer(struct kafka_transaction_call *call)
+{
+    const struct kafka_init_producer_id_request *q = call->op->request;
+    const bool is_new = q->producer_id < 0;
+    if (is_new != (q->producer_epoch < 0)) {
+        return KAFKA_E_INVALID_REQUEST;
+    }
+    if (q->transaction_timeout_ms <= 0 ||
+        (uint32_t)q->transaction_timeout_ms > call->table->timeout_max_ms) {
+        return KAFKA_E_INVALID_TRANSACTION_TIMEOUT;
+    }
+    const enum kafka_raise raise = is_new ? KAFKA_RAISE_SUCCESSOR : KAFKA_RAISE_INIT;
+    if (call->x == NULL) { /* as in Kafka, also for a producer whose id has expired */
+        if (!kafka_transactions_admit_id(call->table, call->op, q->transactional_id)) {
+            return KAFKA_E_COORDINATOR_LOAD_IN_PROGRESS;
+        }
+        call->x = kafka_transaction_add(call->table, q->transactional_id, call->op->user);
+        start_producer(call, raise);
+        call->x->previous = (struct kafka_producer_epoch){q->producer_id, q->producer_epoch};
+    } else if (is_new ||
+               kafka_transaction_check_producer(call->x, q->producer_id, q->producer_epoch) == 0) {
+        start_producer(call, raise);
+    } else if (!is_one_epoch_behind(call->x, q->producer_id, q->producer_epoch)) {
+        return KAFKA_E_PRODUCER_FENCED;
+    }
+    struct kafka_init_producer_id_response *r = call->op->response;
+    r->producer_id = call->x->producer.id;
+    r->producer_epoch = call->x->producer.epoch;
+    return KAFKA_RESPOND_AFTER_END;
+}
+
+/* ---- EndTxn ---- */
+
+static int16_t end_previous_epoch(const struct kafka_transaction *x, bool commit, bool raises)
+{
+    if (x->raise == KAFKA_RAISE_END) { /* X9 */
+        return commit == x->commit ? 0 : KAFKA_E_INVALID_TXN_STATE;
+    }
+    /* An older response could not carry the new epoch. */
+    return x->raise == KAFKA_RAISE_LIMIT && raises && !commit ? 0 : KAFKA_E_PRODUCER_FENCED;
+}
+
+/* Under KIP-890, a client cannot know whether a failed Produce has begun a transaction. */
+static int16_t abort_nothing(struct kafka_transaction *x)
+{
+    if (x->phase == KAFKA_PHASE_ENDING) {
+        return KAFKA_APPLY_AFTER_END;
+    }
+    x->commit = false;
+    return 0;
+}
+
+static int16_t end_current_epoch(struct kafka_transaction_call *call, bool commit, bool raises)
+{
+    struct kafka_transaction *x = call->x;
+    if (x->phase != KAFKA_PHASE_ONGOING) {
+        if (x->raise == KAFKA_RAISE_NONE && commit == x->commit) { /* X9 */
+            return 0;
+        }
+        return (int16_t)(raises && !commit ? abort_nothing(x) : KAFKA_E_INVALID_TXN_STATE);
+    }
+    if (!raises && call->message->serial != x->serial) { /* X4 */
+        call->reply->serial = x->serial;
+        return KAFKA_E_CONCURRENT_TRANSACTIONS;
+    }
+    kafka_transaction_decide(x, commit ? KAFKA_TRANSACTION_COMMITTED : KAFKA_TRANSACTION_ABORTED);
+    return 0;
+}
+
+int16_t kafka_transaction_end(struct kafka_transaction_call *call)
+{
+    const struct kafka_end_txn_request *q = call->op->request;
+    struct kafka_transaction *x = call->x;
+    const bool raises = call->op->version >= END_RAISES_EPOCH_VERSION;
+    int16_t error = kafka_transaction_check_producer(x, q->producer_id, q->producer_epoch);
+    if (error == 0) {
+        error = end_current_epoch(call, q->committed, raises);
+        if (error == 0 && raises) {
+            kafka_transaction_raise_epoch(x, KAFKA_RAISE_END);
+        }
+    } else if (is_one_epoch_behind(x, q->producer_id, q->producer_epoch)) {
+        error = end_previous_epoch(x, q->committed, raises);
+    }
+    if (error != 0) {
+        return error;
+    }
+    struct kafka_end_txn_response *r = call->op->response;
+    r->producer_id = x->producer.id;
+    r->producer_epoch = x->producer.epoch;
+    return KAFKA_RESPOND_AFTER_END;
+}
+
+/* ---- operators ---- */
+
+int kafka_transactions_abort(struct kafka_transactions *t, const char *id, uint64_t serial,
+                             const char **err)
+{
+    struct kafka_transaction *x = kafka_transaction_find(t, id);
+    if (x == NULL) {
+        *err = "no such transactional id";
+        return SLUICE_E_NOT_FOUND;
+    }
+    if (x->phase == KAFKA_PHASE_IDLE || (serial != 0 && serial != x->serial)) {
+        *err = serial != 0 ? "that transaction is not open" : "the id has no open transaction";
+        return SLUICE_E_REFUSED;
+    }
+    if (x->phase == KAFKA_PHASE_ONGOING) {
+        kafka_transaction_decide(x, KAFKA_TRANSACTION_ABORTED);
+        kafka_transaction_raise_epoch(x, KAFKA_RAISE_OPERATOR);
+    } else if (x->commit) {
+        *err = "the transaction is committed, and ends once all its participants are available";
+        return SLUICE_E_REFUSED;
+    }
+    return 0;
+}
