@@ -1,5 +1,6 @@
 #!/bin/bash
-# Kafka's records, including compacted ones, are salvaged from one node and restored.
+# Kafka's records, including compacted ones, are salvaged from one node and restored. Those of
+# aborted and open transactions stay hidden (X6).
 . "$(dirname "${BASH_SOURCE[0]}")/kafka.bash"
 
 if ! on_sluice; then
@@ -25,6 +26,22 @@ done
 must "the table is compacted" until_ok 60 is_compacted
 read_all >"$work/before"
 must "six records are left" [ "$(wc -l <"$work/before")" = 6 ]
+must "Python's clients are installed" kafka_python_ready
+must "a stream for transactions is created" exits 0 "$sluice" stream create ledger --shards 1
+must "one aborts, one commits and one stays open" "$python" - <<'END'
+import os
+from confluent_kafka import Producer
+
+p = Producer({"bootstrap.servers": os.environ["KAFKA_BOOTSTRAP_SERVERS"], "transactional.id": "x"})
+p.init_transactions(60)
+ends = {"abort": p.abort_transaction, "commit": p.commit_transaction, "open": p.flush}
+for value, end in ends.items():
+    p.begin_transaction()
+    p.produce("ledger", value)
+    assert p.flush(60) == 0
+    end(60)
+END
+must "a plain record follows" write ledger a:plain
 "$cluster" down --dir "$dir" >/dev/null
 
 must "a node is salvaged" exits 0 "$build/sluiced" --salvage "$url" --data "$dir/node-1/data" \
@@ -35,4 +52,6 @@ dir=$work/restored
 must "a new cluster starts" kafka_up --set "store-directory=$work/store"
 must "it is restored" exits 0 "$sluice" cluster restore "$url" --passphrase-file "$work/passphrase"
 check "offsets, times, keys, values and headers are unchanged" until_ok 20 is_restored
+check "only committed records are visible" until_prints 20 'commit,plain,' \
+    read_topic ledger -f '%s,' -X isolation.level=read_committed
 kafka_check_nodes

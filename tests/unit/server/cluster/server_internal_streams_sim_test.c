@@ -238,6 +238,18 @@ static void change_log_group(struct client *c, Sluice__LogGroupChange__Change ch
     must_succeed(c, FRAME_LOG_GROUP_CHANGE, &m);
 }
 
+static void add_transactional_id(struct kafka_client *kafka)
+{
+    const struct kafka_init_producer_id_request q = {"s", 60000, -1, -1};
+    KAFKA_CALL(kafka, 4, &q);
+    run_ms(kafka->w, 3000);
+}
+
+static bool is_available(struct world *w, const struct expectation *e)
+{
+    return type_of(e) != INTERNAL_KAFKA_TRANSACTIONS || w->nodes[0].node->map->level >= 15;
+}
+
 /* Creates one stream of each kind. "orders" and the direct puts have the key alias/orders. */
 static void add_owners(struct client *c, struct kafka_client *kafka)
 {
@@ -253,12 +265,12 @@ static void add_owners(struct client *c, struct kafka_client *kafka)
     q->group_id = "s"; /* its MD5 starts with 0x03 */
     q->member_id = "member";
     KAFKA_CALL(kafka, 1, q);
-    run_ms(c->w, 3000);
+    add_transactional_id(kafka);
     encrypt_stream(c, ">d", "alias/orders");
     FOR_EACH_KIND(e)
     {
         const struct map_stream *s = find_stream(c->w, e->name);
-        EXPECT(e, s != NULL && s->status == STREAM_ACTIVE);
+        EXPECT(e, is_available(c->w, e) ? s != NULL && s->status == STREAM_ACTIVE : s == NULL);
     }
 }
 
@@ -327,7 +339,7 @@ static bool has_items(const struct expectation *e)
 static void write_contents(struct world *w, const struct expectation *e)
 {
     struct client *c = dial_stream(w, e->name);
-    if (type_of(e) == INTERNAL_KAFKA_GROUPS) {
+    if (e->owner == NOBODY) {
         EXPECT(e, decode(request_item(c, true)).code == SLUICE_E_DENIED);
     } else if (has_items(e)) {
         struct item stored;
@@ -350,7 +362,7 @@ static void write_contents(struct world *w, const struct expectation *e)
 /* Returns the code of a read. A successful one must return what write_contents() wrote. */
 static int read_contents(struct world *w, const struct expectation *e)
 {
-    if (type_of(e) == INTERNAL_KAFKA_GROUPS) {
+    if (e->owner == NOBODY) {
         return 0;
     }
     struct client *c = dial_stream(w, e->name);
@@ -478,7 +490,8 @@ STORY(every_kind_is_raised_after_an_upgraded_node_gets_peers)
     add_owners(dial(w, 0), kafka_dial(w, 0));
     FOR_EACH_KIND(e)
     {
-        if (e->owner != SOURCE) { /* a single replica does not trust its clock this soon */
+        /* A single replica does not trust its clock this soon. */
+        if (e->owner != SOURCE && is_available(w, e)) {
             write_contents(w, e);
         }
     }
@@ -489,6 +502,7 @@ STORY(every_kind_is_raised_after_an_upgraded_node_gets_peers)
     }
     w->first = 3;
     run_ms(w, 5000);
+    add_transactional_id(kafka_dial(w, 0));
     await_replicas(w, 1);
 
     Sluice__StreamUpdate m = SLUICE__STREAM_UPDATE__INIT;

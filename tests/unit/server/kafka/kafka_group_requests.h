@@ -116,6 +116,19 @@ commit_request(struct test_member m, const char *topic, int32_t partition, int64
     return q;
 }
 
+/* The producer is 7, with the epoch 3 and the transactional id "x". */
+static inline struct kafka_txn_offset_commit_request *
+pending_request(struct test_member m, const char *topic, int32_t partition, int64_t offset)
+{
+    struct kafka_txn_offset_commit_request *q = NEW_REQUEST(txn_offset_commit);
+    *q = (struct kafka_txn_offset_commit_request){"x",  m.group,       7,    3, m.generation,
+                                                  m.id, m.instance_id, NULL, 0};
+    NEW_ARRAY(q, topics, 1)->name = topic;
+    NEW_ARRAY(q->topics, partitions, 1)->partition_index = partition;
+    q->topics->partitions->committed_offset = offset;
+    return q;
+}
+
 static inline int commit_error(const struct kafka_offset_commit_response *r)
 {
     return r->topics->partitions->error_code;

@@ -33,6 +33,7 @@ static struct {
     size_t written_bytes, events[KAFKA_EVENT_KINDS];
     const char *user; /* who sends requests; "admin" is an administrator */
     struct kafka_group_pools pools;
+    uint64_t serial; /* of the transaction that a TxnOffsetCommit has joined */
 } rig;
 
 struct test_operation {
@@ -93,12 +94,14 @@ static inline void deliver_responses(struct kafka_group_ops *ops)
     STAILQ_INIT(ops);
 }
 
-static inline void store_changes(void)
+/* Stores at most `max` log entries. Returns their number. */
+static inline size_t store_entries(size_t max)
 {
     static struct item_write entry[ITEMS_WRITES_MAX];
     size_t limit = rig.table->extended ? ITEMS_KAFKA_BYTES_MAX : ITEMS_BYTES_MAX;
     struct kafka_group_list writes = kafka_groups_collect_writes(rig.table);
-    for (size_t first = 0, n; first < writes.n; first += n) {
+    size_t entries = 0;
+    for (size_t first = 0, n; first < writes.n && entries < max; first += n, entries++) {
         const char *err;
         n = kafka_group_writes_entry(&writes, first, entry);
         assert_int_equal(items_writes_check(entry, n, &err), 0);
@@ -110,6 +113,13 @@ static inline void store_changes(void)
         free(data);
     }
     kafka_group_writes_free(&writes);
+    return entries;
+}
+
+static inline void store_changes(void)
+{
+    size_t limit = rig.table->extended ? ITEMS_KAFKA_BYTES_MAX : ITEMS_BYTES_MAX;
+    store_entries(SIZE_MAX);
     size_t sealed_bytes = items_bytes(rig.items) + items_count(rig.items) * KEYRING_BLOB;
     assert_true(sealed_bytes <= limit && sealed_bytes <= rig.table->bytes / 4 * 5);
     assert_true(rig.table->groups.n > 0 || (rig.table->bytes == 0 && items_count(rig.items) == 0));
@@ -210,6 +220,7 @@ static inline struct test_operation *apply_request(const struct kafka_type *type
                                     .access_version = (uintptr_t)rig.forbidden,
                                     .allows = is_allowed,
                                     .user = rig.user,
+                                    .serial = rig.serial,
                                     .arena.limit = SIZE_MAX};
     while (t->op.api->request != type) {
         t->op.api++;

@@ -548,6 +548,14 @@ static void a_creator_matches_the_golden_file(void **state)
     check_golden_items("server_kafka_groups_fuzz.creator");
 }
 
+static void a_transaction_matches_the_golden_file(void **state)
+{
+    (void)state;
+    rig.serial = 9;
+    EXPECT(0, 5, pending_request(outsider("g"), "a", 1, 5));
+    check_golden_items("server_kafka_groups_fuzz.transaction");
+}
+
 static void items_match_the_golden_file(void **state)
 {
     (void)state;
@@ -590,6 +598,7 @@ int main(void)
         LEVEL_14_TEST(below_level_15_a_full_table_refuses_only_growth),
         LEVEL_14_TEST(level_14_items_match_the_golden_file),
         RIG_TEST(slow_patterns_delay_only_those_of_their_user),
+        RIG_TEST(a_transaction_matches_the_golden_file),
         RIG_TEST(a_creator_matches_the_golden_file),
         RIG_TEST(items_match_the_golden_file),
     };
