@@ -382,6 +382,24 @@ BOTH_PROTOCOLS(x9_a_repeated_request_gets_its_original_result)
     }
 }
 
+STORY(a_full_shard_admits_a_transaction_once_another_ends)
+{
+    struct test_transactor first = start_producer(w, true), t = first;
+    char id[16];
+    for (int i = 0; i < 1024; i++) {
+        CHECK(txn_write(&t, 0, numbered(i, 1)) == 0);
+        snprintf(id, sizeof id, "id-%d", i);
+        t = txn_open(t.c, id, true);
+    }
+    t.once = true;
+    CHECK(txn_is_retriable(txn_write(&t, 0, numbered(0, 1))) && count_open(w) == 1024);
+    CHECK(txn_leader_of(w, "s", 0)->lane->metrics.transaction_joins_refused_total > 0);
+    write_to(t.c, 0, numbered(0, 1));
+    CHECK(txn_end(&first, true) == 0 && txn_write(&t, 0, numbered(0, 1)) == 0);
+    run_ms(w, 30000); /* the shard checks all of them */
+    CHECK(txn_counts_to(t.c, 0, 1) && count_open(w) == 1024);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -400,6 +418,7 @@ int main(void)
         cmocka_unit_test(x4_a_late_end_spares_the_next_transaction),
         cmocka_unit_test(x5_a_fenced_producer_changes_nothing),
         cmocka_unit_test(x9_a_repeated_request_gets_its_original_result),
+        cmocka_unit_test(a_full_shard_admits_a_transaction_once_another_ends),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
