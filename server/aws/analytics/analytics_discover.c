@@ -19,6 +19,7 @@ enum {
     SAMPLE_MAX = 64 << 10,  /* maximum size of a sampled record in bytes; larger ones are skipped */
     SAMPLES_BYTES = 256 << 10,
     FETCH_BYTES = 1 << 20,
+    GAPS_MAX = 128,           /* replies without records that a call passes */
     RESPONSE_RECORDS_MAX = 10 /* maximum number of records in the response */
 };
 
@@ -28,7 +29,8 @@ struct schema_discovery {
     struct front_client *client;
     const char *stream;
     uint32_t shards[SHARDS_MAX];
-    unsigned n_shards, at;
+    unsigned n_shards, at, gaps;
+    bool restarted; /* the current shard ends in a gap, and is sampled from its start instead */
     bool oldest; /* sample from the start of each shard (TRIM_HORIZON) instead of its end */
     struct schema_sample samples[SCHEMA_ROWS_MAX];
     size_t n, bytes;
@@ -132,6 +134,7 @@ static void sample_batches(struct schema_discovery *d, const struct sluice_fetch
 }
 
 static void next_shard(struct schema_discovery *d);
+static void fetch_samples(struct schema_discovery *d, uint64_t from);
 
 /* Skips a shard that cannot be read. Fails the call only if it was the last shard and there are no
  * samples. */
@@ -144,13 +147,28 @@ static void on_shard_error(struct schema_discovery *d, int code, const char *mes
     }
 }
 
+/* Returns true if the reply has only a gap batch, and another fetch of the shard has started. */
+static bool pass_gap(struct schema_discovery *d, const struct sluice_fetched *f)
+{
+    bool at_end = f->next_offset >= f->end_offset;
+    if (f->len != BATCH_HEADER_SIZE || d->gaps == GAPS_MAX || (at_end && d->restarted)) {
+        d->restarted = false;
+        return false;
+    }
+    d->restarted |= at_end;
+    d->gaps++;
+    d->at--;
+    fetch_samples(d, at_end ? 0 : f->next_offset);
+    return true;
+}
+
 static void on_fetched(struct sluice_fetched *f, void *user)
 {
     struct schema_discovery *d = user;
     struct call *c = d->call;
     if (!c->gone && f->code != 0) {
         on_shard_error(d, f->code, f->message);
-    } else if (!c->gone) {
+    } else if (!c->gone && !pass_gap(d, f)) {
         sample_batches(d, f);
         next_shard(d);
     }
