@@ -166,10 +166,14 @@ STORY(x4_a_late_retry_does_not_learn_from_its_original)
     t.c = kafka_dial(w, 0);
     CHECK(txn_end(&t, true) == 0 && txn_write(&t, 0, numbered(9, 1)) == 0);
     const struct kafka_end_txn_request late = {t.id, t.producer, t.epoch, true};
-    KAFKA_SEND(abandoned, 3, &late);
-    KAFKA_SEND(abandoned, 3, KAFKA_NEW(abandoned, api_versions_request));
-    const struct kafka_end_txn_response *r = KAFKA_CALL(abandoned, 3, &late);
-    CHECK(r->error_code == KAFKA_E_CONCURRENT_TRANSACTIONS);
+    struct out_buffer delayed = {0}; /* TCP delivers the requests together */
+    for (int i = 0; i < 3; i++) {
+        const struct out_buffer frame = kafka_frame(abandoned, KAFKA_TYPE_OF(&late), 3, &late);
+        out_bytes(&delayed, frame.data, frame.len);
+    }
+    kafka_send_bytes(abandoned, delayed.data, delayed.len);
+    const struct kafka_end_txn_response *r = kafka_await(abandoned, abandoned->n_sent, 1000);
+    CHECK(r != NULL && r->error_code == KAFKA_E_CONCURRENT_TRANSACTIONS);
     CHECK(txn_end(&t, false) == 0 && txn_counts_to(t.c, 0, 1));
 }
 
