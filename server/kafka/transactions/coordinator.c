@@ -141,8 +141,7 @@ static int validate_kafka_request(const struct kafka_coordinator_request *q)
 {
     const struct kafka_group_op *op = &q->op;
     const struct cluster_map *map = q->caller.lane->map;
-    const char *id = op->api != NULL ? kafka_transaction_request_id(op->api, op->request) : NULL;
-    if (id == NULL) {
+    if (op->api == NULL) {
         return SLUICE_E_PROTOCOL;
     }
     if (op->api->key == KAFKA_API_LIST_TRANSACTIONS) {
@@ -152,6 +151,7 @@ static int validate_kafka_request(const struct kafka_coordinator_request *q)
         !kafka_map_has_added_partitions(map, q->account, op->request)) {
         return SLUICE_E_NOT_READY;
     }
+    const char *id = kafka_transaction_request_id(op->api, op->request); /* "" for other APIs */
     bool describes = op->api->key == KAFKA_API_DESCRIBE_TRANSACTIONS;
     return authorize_id(q, describes ? KAFKA_TRANSACTION_DESCRIBE : KAFKA_TRANSACTION_USE, id);
 }

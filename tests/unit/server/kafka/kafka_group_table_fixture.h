@@ -95,11 +95,9 @@ static inline void deliver_responses(struct kafka_group_ops *ops)
 }
 
 /* Stores at most `max` log entries. Returns their number. */
-static inline size_t store_entries(size_t max)
+static inline size_t store_writes(struct kafka_group_list writes, size_t limit, size_t max)
 {
     static struct item_write entry[ITEMS_WRITES_MAX];
-    size_t limit = rig.table->extended ? ITEMS_KAFKA_BYTES_MAX : ITEMS_BYTES_MAX;
-    struct kafka_group_list writes = kafka_groups_collect_writes(rig.table);
     size_t entries = 0;
     for (size_t first = 0, n; first < writes.n && entries < max; first += n, entries++) {
         const char *err;
@@ -114,6 +112,12 @@ static inline size_t store_entries(size_t max)
     }
     kafka_group_writes_free(&writes);
     return entries;
+}
+
+static inline size_t store_entries(size_t max)
+{
+    size_t limit = rig.table->extended ? ITEMS_KAFKA_BYTES_MAX : ITEMS_BYTES_MAX;
+    return store_writes(kafka_groups_collect_writes(rig.table), limit, max);
 }
 
 static inline void store_changes(void)
