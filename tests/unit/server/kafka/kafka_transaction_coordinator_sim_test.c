@@ -80,24 +80,25 @@ STORY(x1_an_outdated_map_proves_no_deletion)
     CHECK(txn_end(&t, true) == 0);
 }
 
-STORY(x3_a_silent_shard_delays_no_other_transaction)
+STORY(x3_retries_for_a_slow_shard_delay_no_other_transaction)
 {
-    enum { STUCK = 4, PARTICIPANTS = 300 }; /* more than the calls of one, and of all */
+    enum { STUCK = 4, PARTICIPANTS = 512 }; /* more than the calls of one, and of all */
     kafka_world_open(w, 3);
     create_shards(w, 0, "s", 3, 1);
     struct test_transactor stuck[STUCK], t = txn_open(kafka_dial(w, 0), ids[STUCK], true);
     run_ms(w, 3000);
     const unsigned node = txn_node_of(coordinator_of(w));
-    const uint32_t silent = txn_node_of(txn_leader_of(w, "s", 0)) == node;
-    struct sim_host *host = w->nodes[txn_node_of(txn_leader_of(w, "s", silent))].host;
+    const uint32_t slow = txn_node_of(txn_leader_of(w, "s", 0)) == node;
+    struct sim_host *host = w->nodes[txn_node_of(txn_leader_of(w, "s", slow))].host;
     for (unsigned i = 0; i < STUCK; i++) {
         stuck[i] = txn_open(kafka_dial(w, node), ids[i], true);
         struct client *c = dial(w, node);
         for (uint32_t p = 0; p < PARTICIPANTS; p++) {
-            join_as(&stuck[i], c, silent, p, 0);
+            join_as(&stuck[i], c, slow, p, 0);
         }
     }
-    sim_process_pause(host, true);
+    /* The node stays reachable, but every END times out. */
+    sim_host_set_disk(host, &(struct sim_disk){.sync_ns = {3500 * MS, 3500 * MS}});
     for (unsigned i = 0; i < STUCK; i++) {
         const struct kafka_end_txn_request q = {ids[i], stuck[i].producer, stuck[i].epoch, true};
         KAFKA_SEND(stuck[i].c, 5, &q);
@@ -110,7 +111,7 @@ STORY(x3_a_silent_shard_delays_no_other_transaction)
         CHECK(now_ms(w) - began_ms < 500);
         run_ms(w, 300);
     }
-    sim_process_pause(host, false);
+    sim_host_set_disk(host, &(struct sim_disk){0});
     for (unsigned i = 0; i < STUCK; i++) {
         CHECK(txn_end(&stuck[i], true) == 0);
     }
@@ -122,7 +123,7 @@ int main(void)
         cmocka_unit_test(a_transaction_takes_two_entries_and_is_counted_once),
         cmocka_unit_test(x3_a_new_leader_aborts_on_time_without_a_request),
         cmocka_unit_test(x1_an_outdated_map_proves_no_deletion),
-        cmocka_unit_test(x3_a_silent_shard_delays_no_other_transaction),
+        cmocka_unit_test(x3_retries_for_a_slow_shard_delay_no_other_transaction),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
