@@ -81,8 +81,7 @@ void transaction_print_delays(const json_t *delays)
         cli_time_text((uint64_t)json_integer_value(json_object_get(d, "began_ms")), began);
         long long records = json_integer_value(json_object_get(d, "records"));
         printf("delayed     %lld record%s in shard %lld since %s, by transaction %s\n", records,
-               records == 1 ? "" : "s", json_integer_value(json_object_get(d, "shard")), began,
-               id[0] != '\0' ? id : "(needs sluice:DescribeTransaction)");
+               records == 1 ? "" : "s", json_integer_value(json_object_get(d, "shard")), began, id);
         free(id);
     }
     if (n > LINES_MAX) {

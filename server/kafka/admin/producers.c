@@ -21,6 +21,7 @@ struct producer_search {
     const struct kafka_write_txn_markers_request_writable_marker *marker;
     Sluice__KafkaTransactionAbort *abort; /* NULL until the marker's producer is found */
     uint32_t epoch;                       /* of that producer */
+    bool repeated;
 };
 
 /* ---- a partition's open transactions ---- */
@@ -189,14 +190,21 @@ static void find_marker_producer(struct admin_item *item, const Sluice__Position
 
 static void on_aborted(struct kafka_group_exchange *x, int code)
 {
-    int16_t error = kafka_shard_error(code, code == SLUICE_E_UNKNOWN_OUTCOME);
-    if (code == SLUICE_E_REFUSED || code == SLUICE_E_NOT_FOUND) {
-        error = KAFKA_E_INVALID_TXN_STATE;
-    } else if (code == SLUICE_E_DENIED) {
-        error = KAFKA_E_TRANSACTIONAL_ID_AUTHORIZATION_FAILED;
-    }
+    struct admin_item *item = x->user;
+    struct producer_search *search = item->state;
     kafka_group_exchange_close(x);
-    admin_item_finish(x->user, error, NULL);
+    if (code == SLUICE_E_REFUSED && !search->repeated) { /* another item may just have aborted it */
+        search->repeated = true;
+        search->abort = NULL;
+        search->next_shard = 0;
+        start_search(item);
+    } else if (code == SLUICE_E_REFUSED || code == SLUICE_E_NOT_FOUND) {
+        admin_item_finish(item, KAFKA_E_INVALID_TXN_STATE, NULL);
+    } else if (code == SLUICE_E_DENIED) {
+        admin_item_finish(item, KAFKA_E_TRANSACTIONAL_ID_AUTHORIZATION_FAILED, NULL);
+    } else {
+        admin_item_finish(item, kafka_shard_error(code, false), NULL);
+    }
 }
 
 static void abort_transaction(struct admin_item *item)
@@ -206,8 +214,7 @@ static void abort_transaction(struct admin_item *item)
     const struct kafka_group_caller caller = {call->lane, call->caller, call->account};
     if (search->abort == NULL) { /* as in Kafka, the marker then has no effect */
         admin_item_finish(item, 0, NULL);
-    } else if (search->abort->id[0] == '\0' || /* the shard has withheld the id */
-               !kafka_group_allows(&caller, KAFKA_TRANSACTION_ABORT, search->abort->id)) {
+    } else if (!kafka_group_allows(&caller, KAFKA_TRANSACTION_ABORT, search->abort->id)) {
         admin_item_finish(item, KAFKA_E_TRANSACTIONAL_ID_AUTHORIZATION_FAILED, NULL);
     } else if (search->marker->producer_epoch != (int64_t)search->epoch) {
         admin_item_finish(item, KAFKA_E_INVALID_PRODUCER_EPOCH, NULL);
