@@ -103,7 +103,7 @@ def take(world):
         state[f"shards of {name}"] = [(one.get("shard"), one.get("open")) for one in shards]
     state["object store"] = store_state(world)
     state["Kafka group"] = group_state(world)
-    described = {"transactional_ids": [world.victim.transaction]}
+    described = {"transactional_ids": [world.victim.transaction, world.victim.open_transaction]}
     state["Kafka transaction"] = world.must("kafka", "DescribeTransactions", described)
     nodes = world.native("cluster_status")["nodes"]
     state["nodes"] = [(one["id"], one.get("state") == "DRAINING") for one in nodes if one["id"] < 9]

@@ -2,8 +2,6 @@
 
 import functools
 import hashlib
-import struct
-import time
 from collections.abc import Callable
 from typing import Any
 
@@ -23,7 +21,6 @@ DELETE = "sluice:DeleteApplication kafka_group"
 FIND = "sluice:UseApplication|DescribeApplication|ResetApplication|DeleteApplication kafka_group"
 TIMEOUT = {"timeout_ms": 60000}
 TOPIC_RESOURCE = 2
-TRANSACTIONAL = 0x10
 STATUS = "sluice:GetClusterStatus *"
 METADATA_LOG = {"topic_name": "__cluster_metadata", "partitions": [{}]}
 
@@ -46,12 +43,7 @@ def lists(field: str) -> Callable[[Response], str]:
 
 
 def produce(t: Tenant, producer: int = -1) -> Message:
-    """With a producer id, the batch is the first of a transaction."""
-    attributes, first = (TRANSACTIONAL, 0) if producer >= 0 else (0, -1)
-    now, record = int(time.time() * 1000), b"\x12\0\0\0\x02k\x04{}\0"
-    body = struct.pack(">hiqqqhii", attributes, 0, now, now, producer, first, first, 1) + record
-    batch = struct.pack(">qiibI", 0, len(body) + 9, -1, 2, wire.crc32c(body)) + body
-    topic = {"name": t.stream, "partition_data": [{"records": batch}]}
+    topic = {"name": t.stream, "partition_data": [{"records": wire.kafka_batch(producer)}]}
     return {"acks": -1, "topic_data": [topic], **TIMEOUT}
 
 

@@ -13,6 +13,9 @@ from table_native import POSITION, PUT, native
 from tenant import Tenant
 
 USE = "sluice:UseTransaction transaction"
+ABORT = "sluice:AbortTransaction open_transaction"
+OPEN = "open_transaction delayed_stream"
+DELAYED = POSITION.replace(" stream", " delayed_stream")
 INSPECT = "sluice:DescribeTransaction|UseTransaction|AbortTransaction transaction"
 
 
@@ -49,7 +52,27 @@ def native_put(t: Tenant) -> Message:
     return t.shard() | {"transaction": producer(t, implicit=True), "payload": batch}
 
 
+def operator(t: Tenant, **fields: Any) -> Message:
+    return {"account": t.account, **fields}
+
+
+def abort(name: str, **fields: Any) -> Entry:
+    return native(name, ABORT, lambda t: operator(t, id=t.open_transaction, **fields), fresh=OPEN)
+
+
+def delayed_partition(t: Tenant) -> Message:
+    return {"topics": [{"name": t.delayed_stream, "partition_indexes": [0]}]}
+
+
+def marker(t: Tenant) -> Message:
+    return {"markers": [delayed_partition(t) | {"producer_id": t.producers[t.open_transaction]}]}
+
+
 NATIVE = [
+    native("kafka_transactions", INSPECT, lambda t: operator(t, id=t.transaction)),
+    native("kafka_transactions list", "kinesis:ListStreams *", operator),
+    abort("kafka_transaction_abort"),
+    abort("kafka_transaction_abort force", force=True),
     native("transaction_end", "", lambda t: t.lease() | step(t), closed=DENIED),
     native("kafka_coordinate step", "", lambda t: t.group() | step(t), closed=DENIED),
     native("put transaction", "", native_put, closed=DENIED),
@@ -57,6 +80,8 @@ NATIVE = [
     native("stream_delete transactions", "", hidden_stream, closed=NOT_FOUND),
 ]
 ENTRIES = [
+    kafka("DescribeProducers", DELAYED, delayed_partition),
+    kafka("WriteTxnMarkers", f"{ABORT};{DELAYED}", marker, fresh=OPEN),
     kafka(
         "FindCoordinator transaction",
         INSPECT,

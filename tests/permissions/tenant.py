@@ -154,6 +154,11 @@ class Tenant:
         name = name or self.stream
         return {"stream": name, "stream_id": self.stream_id(name), "shard": 0}
 
+    def create_transactional_id(self, name: str) -> str:
+        request = {"transactional_id": name, "transaction_timeout_ms": 900000}
+        self.producers[name] = self.call("kafka", "InitProducerId", **request)["producer_id"]
+        return name
+
     def producer_id(self) -> int:
         return self.producers[self.transaction]
 
@@ -348,9 +353,20 @@ class Tenant:
     @resource
     def transaction(self) -> str:
         """Is a transactional id in epoch 0, without an open transaction."""
-        request = {"transactional_id": self.name, "transaction_timeout_ms": 900000}
-        self.producers[self.name] = self.call("kafka", "InitProducerId", **request)["producer_id"]
-        return self.name
+        return self.create_transactional_id(self.name)
+
+    @resource
+    def delayed_stream(self) -> str:
+        return self.create_stream(f"{self.name}-delayed")
+
+    @resource
+    def open_transaction(self) -> str:
+        """Has a record in `delayed_stream`."""
+        name = self.create_transactional_id(f"{self.name}-open")
+        data = [{"records": wire.kafka_batch(self.producers[name])}]
+        request = {"topic_data": [{"name": self.delayed_stream, "partition_data": data}]}
+        self.call("kafka", "Produce", transactional_id=name, acks=-1, timeout_ms=60000, **request)
+        return name
 
     @resource
     def compacted_stream(self) -> str:

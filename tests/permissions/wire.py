@@ -6,6 +6,7 @@ A message is a dict in the console's JSON form: bytes are hexadecimal and enums 
 import hashlib
 import hmac
 import struct
+import time
 
 from cryptography.hazmat.primitives import serialization
 from cryptography.hazmat.primitives.asymmetric import x25519
@@ -23,6 +24,7 @@ def crc_table_entry(crc):
     return crc
 
 
+TRANSACTIONAL = 0x10
 CRC_TABLE = [crc_table_entry(byte) for byte in range(256)]
 
 
@@ -31,6 +33,14 @@ def crc32c(data):
     for byte in data:
         crc = CRC_TABLE[(crc ^ byte) & 255] ^ crc >> 8
     return crc ^ 0xFFFFFFFF
+
+
+def kafka_batch(producer: int) -> bytes:
+    """With a producer id, the batch is the first of a transaction."""
+    attributes, first = (TRANSACTIONAL, 0) if producer >= 0 else (0, -1)
+    now, record = int(time.time() * 1000), b"\x12\0\0\0\x02k\x04{}\0"
+    body = struct.pack(">hiqqqhii", attributes, 0, now, now, producer, first, first, 1) + record
+    return struct.pack(">qiibI", 0, len(body) + 9, -1, 2, crc32c(body)) + body
 
 
 def write_varint(number):

@@ -65,6 +65,23 @@ tests:
               summary: "A job cannot make progress. Unprocessed records remain in the source stream."
               description: "Run 'sluice delivery describe' or 'sluice query describe' to see the reason."
 
+  # One transaction stays open while its shard changes leaders. Another producer commits in time.
+  - interval: 1m
+    input_series:
+      - {series: 'sluice_transaction_delay_seconds{job="a",instance="1",account="0",stream="orders",transaction="a\"b"}', values: '30+60x5 stale'}
+      - {series: 'sluice_transaction_delay_seconds{job="a",instance="2",account="0",stream="orders",transaction="a\"b"}', values: '_x6 390+60x2 stale'}
+      - {series: 'sluice_transaction_delay_seconds{job="a",instance="1",account="0",stream="clicks",transaction="sink"}', values: '30+60x4 30+60x4'}
+    alert_rule_test:
+      - {eval_time: 5m, alertname: SluiceTransactionDelaysReaders}
+      - eval_time: 6m
+        alertname: SluiceTransactionDelaysReaders
+        exp_alerts:
+          - exp_labels: {severity: warning, job: a, account: "0", stream: orders, transaction: 'a"b'}
+            exp_annotations:
+              summary: "An open Kafka transaction delays the readers of a stream."
+              description: "Check its producer, or run 'sluice transaction abort' with the id in the label transaction."
+      - {eval_time: 9m, alertname: SluiceTransactionDelaysReaders}
+
   # Node 1's uploads keep failing, and its shards fall behind. Node 2 has a single failure.
   - interval: 1m
     input_series:

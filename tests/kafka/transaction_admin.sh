@@ -1,0 +1,85 @@
+#!/bin/bash
+# `sluice transaction`, `stream describe` and the metrics on three nodes, with a lost coordinator.
+network=own
+. "$(dirname "${BASH_SOURCE[0]}")/kafka.bash"
+
+must "the clients are installed" kafka_python_ready
+must "three nodes start" kafka_up_secure
+for stream in orders payments; do
+    must "a stream" exits 0 "$sluice" stream create $stream --shards 2
+done
+abandon() { exits 0 "$python" "$kafka_tests/open_transaction.py" "$@"; }
+odd=$'a"b\\c\n\e[2J <é>'
+# json_is STATUS CONDITION ARGUMENT...: the command's JSON output satisfies jq's condition.
+json_is() {
+    exits "$1" "$sluice" -o json "${@:3}" || return 1
+    jq -e --arg odd "$odd" "$2" "$work/out" >/dev/null || { cat "$work/out"; return 1; }
+}
+is_printable() { ! grep -q $'\e' "$work/out" "$work/err"; }
+metrics() {
+    for node in ${ADMIN_ENDPOINTS//,/ }; do
+        curl -s --cert "$SLUICE_CERT" --key "$SLUICE_KEY" "$node/metrics"
+    done
+}
+sum_of() { metrics | awk -v name="sluice_$1" '$1 == name { n += $2 } END { print n }'; }
+
+check "an empty list" json_is 0 '. == []' transaction list
+check "an empty id is refused" exits 2 "$sluice" transaction abort ''
+check "and a long one" exits 1 "$sluice" transaction describe "$(printf '%0401d' 0)"
+check "with the limit" says '1 to 400 bytes'
+check "an unknown id cannot be forced" exits 1 "$sluice" transaction abort nobody --force
+check "which is explained" says 'transactional id does not exist'
+
+must "a transaction with offsets" abandon "$odd" orders g
+must "a later record" "$sluice" put orders <<<later
+check "is delayed" [ -z "$("$sluice" get orders)" ]
+check "the list" json_is 0 "map([.id, .state, .user]) == [[\$odd, \"Ongoing\", \"admin\"]]" \
+    transaction list
+check "the participants" json_is 0 \
+    '.groups == ["g"] and ([.partitions[].partition] | sort) == [0, 1]' transaction describe "$odd"
+check "as text" exits 0 "$sluice" transaction describe "$odd"
+check "with the stream" says '^orders +stream, partition 1'
+check "and no control character" is_printable
+check "the stream names it" json_is 0 \
+    "[.delays[].transaction] == [\$odd, \$odd] and ([.delays[].records] | add) == 3" \
+    stream describe orders
+check "as text" exits 0 "$sluice" stream describe orders
+check "with the shard" says '^delayed +[12] records? in shard 1 since .* a"b.*<é>$'
+check "and no control character" is_printable
+check "the gauge of records" until_prints 10 3 sum_of transaction_delayed_records
+
+# Only the coordinator of the next id has a single replica.
+must "one replica" exits 0 "$sluice" cluster config set replicas 1
+must "another transaction" abandon lost payments g
+must "a later record" "$sluice" put payments <<<later
+victim=$("$sluice" -o json transaction describe lost | jq .coordinator)
+must "its coordinator is killed" "$cluster" kill "$victim" --dir "$dir"
+check "the list has the others" until_ok 20 json_is 1 "map(.id) == [\$odd]" transaction list
+check "and a warning" says 'incomplete, because 1 of the coordinators'
+check "a description fails" exits 1 "$sluice" transaction describe lost
+check "with the reason" says 'coordinator is unavailable'
+check "a plain abort has an unknown outcome" exits 3 "$sluice" transaction abort lost
+check "the stream still names it" json_is 0 '.delays[0].transaction == "lost"' \
+    stream describe payments
+has_delay() { grep -qF "{stream=\"$1\",account=\"000000000000\",transaction=\"$2\"}" <(metrics); }
+until_pause_s=1 check "and so does the gauge" until_ok 20 has_delay payments lost
+check "which escapes ids" has_delay orders $'a\\"b\\\\c\\n\e[2J <é>'
+
+check "a forced abort" exits 0 "$sluice" transaction abort lost --force
+check "reaches two shards and the group" says 'at 3 of its participants'
+check "readers continue" until_prints 10 later "$sluice" get payments
+check "it is audited" until_ok 10 \
+    grep -rq 'AbortTransaction.*kafka-transaction/lost.*forced: 3 ended' "$dir"/node-*/data/audit
+check "the other transaction stays open" until_prints 10 2 sum_of transactions_open
+check "--force prefers a coordinator" json_is 0 '.forced == false' transaction abort "$odd" --force
+check "readers continue" until_prints 10 later "$sluice" get orders
+check "one abort counts as forced" until_prints 10 1 sum_of transactions_forced_total
+check "nothing is delayed" until_ok 10 json_is 0 '.delays == []' stream describe orders
+check "no offset is committed" json_is 0 'all(.offset == null)' group lag g
+
+must "the coordinator returns" "$cluster" start "$victim" --dir "$dir"
+check "and aborts too" until_ok 10 exits 0 "$sluice" transaction abort lost
+check "no transaction is left" until_ok 10 json_is 0 '. == []' transaction list
+check "but their ids" json_is 0 'map(.began_ms) == [null, null]' transaction list --all
+check "which cannot be aborted again" exits 1 "$sluice" transaction abort lost
+kafka_check_nodes
