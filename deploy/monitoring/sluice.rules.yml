@@ -185,6 +185,13 @@ groups:
         annotations:
           summary: "A Kafka consumer group is falling behind. It will miss records that expire unread."
           description: "Start more consumers, or add partitions."
+      - alert: SluiceTransactionDelaysReaders
+        expr: max by (job, account, stream, transaction) (sluice_transaction_delay_seconds) > 300
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: "An open Kafka transaction delays the readers of a stream."
+          description: "Check its producer, or run 'sluice transaction abort' with the id in the label transaction."
       - alert: SluiceKafkaCoordinatorFull
         expr: sluice_kafka_coordinator_used_percent > 80
         for: 10m
