@@ -1,5 +1,6 @@
 /* See partition_offsets.h. A query finds the start in the shards, then in the copy, and then the
- * end. The copy comes second because compaction commits it before it trims the shards. For the stable offset, it finally checks the closed shards, oldest first. */
+ * end. The copy comes second because compaction commits it before it trims the shards. For the
+ * stable offset, it finally checks the closed shards, oldest first. */
 #include "server/partition/partition_offsets.h"
 
 #include <stdlib.h>

@@ -13,7 +13,7 @@ struct partition_hold {
     int64_t stable; /* the stable offset; 0 unless `active` */
 };
 
-/* Returns the hold in a shard's reply on this link. `end` is its end_offset plus the shard's base. */
+/* Returns the hold in a shard's reply on this link. `end` is its end_offset plus its base. */
 static inline struct partition_hold partition_hold_make(const struct partition_link *link,
                                                         uint64_t end, uint64_t unstable)
 {

@@ -31,7 +31,7 @@ struct schema_discovery {
     uint32_t shards[SHARDS_MAX];
     unsigned n_shards, at, gaps;
     bool restarted; /* the current shard ends in a gap, and is sampled from its start instead */
-    bool oldest; /* sample from the start of each shard (TRIM_HORIZON) instead of its end */
+    bool oldest;    /* sample from the start of each shard (TRIM_HORIZON) instead of its end */
     struct schema_sample samples[SCHEMA_ROWS_MAX];
     size_t n, bytes;
 };

@@ -6,8 +6,8 @@
 #include "server/kafka/fetch/fetch_codecs.h"
 #include "server/partition/partition_read.h"
 
-/* A long poll at a shard's end or stable offset. It outlives the request that started it, so that the next
- * request costs nothing for partitions without new records. */
+/* A long poll at a shard's end or stable offset. It outlives the request that started it, so that
+ * the next request costs nothing for partitions without new records. */
 struct fetch_watch {
     struct partition_read read;
     struct fetch_connection *connection;
