@@ -382,6 +382,47 @@ STORY(x7_schema_discovery_finds_records_before_a_final_gap)
     CHECK(strstr(response, "$.price") != NULL);
 }
 
+STORY(x7_a_broker_without_a_replica_serves_both_isolation_levels)
+{
+    open_producers(w, 4);
+    write_interleaved(2);
+    ledger_decide(&alice, false);
+    run_ms(w, SETTLE_MS);
+    for (unsigned node = 0; node < 4; node++) {
+        check_kafka_reader(w, node, FETCH_VERSION);
+        CHECK(read_log(kafka_dial(w, node), 0).n == (int64_t)ledger.end);
+    }
+}
+
+/* Resets a group, and returns the description of its partition 0. */
+static const Sluice__KafkaGroupPartition *reset_group(struct world *w, Sluice__Position__Kind kind)
+{
+    Sluice__Position start = SLUICE__POSITION__INIT;
+    Sluice__KafkaGroupChange change = SLUICE__KAFKA_GROUP_CHANGE__INIT;
+    Sluice__KafkaGroups query = SLUICE__KAFKA_GROUPS__INIT;
+    start.kind = kind;
+    change.change = SLUICE__KAFKA_GROUP_CHANGE__CHANGE__RESET;
+    change.group = query.group = TEXT("g");
+    change.stream = TEXT("s");
+    change.start = &start;
+    CHECK(decode(ask(w, 0, FRAME_KAFKA_GROUP_CHANGE, &change)).code == 0);
+    const struct got *g = ask(w, 0, FRAME_KAFKA_GROUPS, &query);
+    CHECK(decode(g).code == 0);
+    return sluice__kafka_groups_reply__unpack(NULL, g->len, g->message)->groups[0]->partitions[0];
+}
+
+STORY(x7_the_lag_and_the_reset_of_a_group_end_at_the_stable_offset)
+{
+    open_producers(w, 1);
+    write_interleaved(1);
+    reshard(w, 0, NO_SHARD);
+    ledger_write(&plain, 5, SMALL);
+    const Sluice__KafkaGroupPartition *p = reset_group(w, KIND(TRIM_HORIZON));
+    CHECK(p->lag_known && p->end_offset == 2 && p->records_behind == 2);
+    p = reset_group(w, KIND(LATEST));
+    CHECK(p->lag_known && p->offset == 2 && p->records_behind == 0 && p->millis_behind == 0);
+}
+
 STORY(a_position_lists_the_open_transactions)
 {
     open_producers(w, 1);
@@ -421,6 +462,8 @@ int main(int argc, char **argv)
         cmocka_unit_test(x7_a_position_past_the_stable_offset_waits),
         cmocka_unit_test(x7_the_tip_does_not_pass_a_hidden_record),
         cmocka_unit_test(x7_schema_discovery_finds_records_before_a_final_gap),
+        cmocka_unit_test(x7_a_broker_without_a_replica_serves_both_isolation_levels),
+        cmocka_unit_test(x7_the_lag_and_the_reset_of_a_group_end_at_the_stable_offset),
         cmocka_unit_test(a_position_lists_the_open_transactions),
     };
     if (argc > 1) {

@@ -1,4 +1,4 @@
-/* X10: compaction neither copies nor trims an undecided value, and an aborted one replaces nothing. */
+/* X10: compaction leaves an undecided value in the log, and an aborted one replaces nothing. */
 #include "tests/unit/server/kafka/kafka_live_fixture.h"
 #include "tests/unit/server/kafka/kafka_transaction_fixture.h"
 
