@@ -190,7 +190,8 @@ STORY(the_largest_state_is_restored_and_copied)
     restore_cluster_at(w, make_point(w));
     CHECK(all_nodes_count_to(w, 2));
     copy_stream(w, "s", "copy");
-    CHECK(txn_leader_of(w, "copy", 0)->state.transactions->n_ranges == 32768 + 1024);
+    const struct transactions *copied = txn_leader_of(w, "copy", 0)->state.transactions;
+    CHECK(copied != NULL && copied->n_ranges == 32768 + 1024);
 }
 
 static void a_cut_shard_has_no_range_past_its_end(void **state)
@@ -224,6 +225,15 @@ STORY(a_deletion_waits_for_the_commit_in_a_closed_shard)
     split_shard(w);
     make_point(w);
     CHECK(txn_end(&t, true) == 0);
+    struct shard *parent = leading_shard(w);
+    parent->ready = false; /* rounds skip it, as after an election */
+    Sluice__StreamDelete m = SLUICE__STREAM_DELETE__INIT;
+    m.name = TEXT("s");
+    client_send(dial(w, 0), FRAME_STREAM_DELETE, &m, NULL, 0);
+    run_ms(w, 2000);
+    CHECK(find_stream(w, "s") != NULL);
+    parent->ready = true;
+    run_ms(w, 15000);
     restore_stream_at(w, 0);
     CHECK(all_nodes_count_to(w, 3));
 }
