@@ -14,13 +14,15 @@ on_sluice() { [ "$KAFKA_SERVER" = sluice ]; }
 # Makes $python an interpreter with confluent-kafka, kafka-python, aiokafka and boto3.
 kafka_python_ready() { python=$("$kafka_tests/install" python)/bin/python; }
 
-# Sets the array $java to the command that runs a class of Kafka, Debezium or tests/kafka/java.
-kafka_java_ready() {
+# java_ready DIRECTORY: sets the array $java to the command that runs a class of that directory of
+# tests/kafka, or of its dependencies.
+java_ready() {
     local installed
-    installed=$("$kafka_tests/install" java) || return 1
+    installed=$("$kafka_tests/install" "$1") || return 1
     java=(java -Xmx512m -XX:TieredStopAtLevel=1 -XX:+UseSerialGC "-Djava.io.tmpdir=$work"
         -Dorg.slf4j.simpleLogger.defaultLogLevel=warn -cp "$installed/lib/*:$installed/classes")
 }
+kafka_java_ready() { java_ready java; }
 
 # in_background LOG COMMAND...: runs until the test ends. Sets $background_pid.
 in_background() {
@@ -48,6 +50,9 @@ listener.name.sasl.scram-sha-256.sasl.jaas.config=\
 log.dirs=$work/apache
 offsets.topic.num.partitions=1
 offsets.topic.replication.factor=1
+transaction.state.log.num.partitions=1
+transaction.state.log.replication.factor=1
+transaction.state.log.min.isr=1
 group.initial.rebalance.delay.ms=0
 END
     printf '%s\n' "${apache_properties[@]}" >>"$work/apache.properties"

@@ -79,4 +79,35 @@ async function deleteEverything() {
     await admin.deleteTopics({ topics: [topic] })
 }
 
-await run('KafkaJS', createTopic, writeAndResume, readAllTopics, deleteEverything)
+// Begins a transaction that writes n as a record and as a group's offset.
+async function begin(producer, n) {
+    const transaction = await producer.transaction()
+    await transaction.send({ topic: 'ledger', messages: [{ value: `${n}` }] })
+    const topics = [{ topic: 'ledger', partitions: [{ partition: 0, offset: `${n}` }] }]
+    await transaction.sendOffsets({ consumerGroupId: 'ledger', topics })
+    return transaction
+}
+
+async function transactions() {
+    await admin.createTopics({ topics: [{ topic: 'ledger', numPartitions: 1 }] })
+    const consumer = kafka.consumer({ groupId, maxWaitTimeInMs: 200 }), values = []
+    const [old, successor] = [0, 1].map(() => kafka.producer({ transactionalId: 'ledger' }))
+    const clients = [consumer, old, successor]
+    await Promise.all(clients.map(client => client.connect()))
+    await consumer.subscribe({ topic: 'ledger', fromBeginning: true })
+    await consumer.run({ eachMessage: async e => values.push(`${e.message.value}`) })
+    for (const [n, end] of ['abort', 'commit', 'abort', 'abort', 'commit'].entries()) {
+        await (await begin(old, n))[end]()
+    }
+    const fenced = await begin(old, 5)
+    await (await begin(successor, 6)).commit()
+    equal('a fenced commit', await fenced.commit().catch(e => e.type), 'INVALID_PRODUCER_EPOCH')
+    await (await begin(successor, 7)).abort()
+    await until(20000, () => values.includes('6'))
+    await Promise.all(clients.map(client => client.disconnect()))
+    equal('committed values', values, ['1', '4', '6'])
+    const [{ partitions }] = await admin.fetchOffsets({ groupId: 'ledger', topics: ['ledger'] })
+    equal('the committed offset', partitions[0].offset, '6')
+}
+
+await run('KafkaJS', createTopic, writeAndResume, readAllTopics, deleteEverything, transactions)

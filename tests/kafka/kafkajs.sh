@@ -1,5 +1,5 @@
 #!/bin/bash
-# KafkaJS administers a topic, writes to it, and reads it in a group.
+# KafkaJS administers a topic, writes to it, also in transactions, and reads it in a group.
 . "$(dirname "${BASH_SOURCE[0]}")/kafka.bash"
 
 must "KafkaJS is installed" node_ready

@@ -1,8 +1,8 @@
 #!/bin/bash
-# The Go client sarama, with every codec.
+# The Go client sarama, with every codec and with transactions, which kafka-go also reads.
 . "$(dirname "${BASH_SOURCE[0]}")/../kafka/kafka.bash"
 
 installed=$("$kafka_tests/install" go)
 must "the server starts" kafka_up
-check "a group reads what sarama wrote" exits 0 "$installed/sarama"
+check "consumers read what sarama wrote" exits 0 "$installed/sarama"
 kafka_check_nodes

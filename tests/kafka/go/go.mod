@@ -2,7 +2,10 @@ module sarama-test
 
 go 1.26.8
 
-require github.com/IBM/sarama v1.62.0
+require (
+	github.com/IBM/sarama v1.62.0
+	github.com/segmentio/kafka-go v0.4.51
+)
 
 require (
 	github.com/davecgh/go-spew v1.1.1 // indirect

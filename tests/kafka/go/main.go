@@ -26,13 +26,18 @@ func must(err error) {
 	}
 }
 
-func produce(codec sarama.CompressionCodec) (sent []string) {
+func idempotentConfig() *sarama.Config {
 	config := sarama.NewConfig()
-	config.Producer.Compression = codec
 	config.Producer.Return.Successes = true
 	config.Producer.Idempotent = true
 	config.Producer.RequiredAcks = sarama.WaitForAll
 	config.Net.MaxOpenRequests = 1
+	return config
+}
+
+func produce(codec sarama.CompressionCodec) (sent []string) {
+	config := idempotentConfig()
+	config.Producer.Compression = codec
 	producer, err := sarama.NewSyncProducer(brokers, config)
 	must(err)
 	var batch []*sarama.ProducerMessage
@@ -113,4 +118,5 @@ func main() {
 	}
 	must(admin.DeleteConsumerGroup(name))
 	must(admin.DeleteTopic(name))
+	testTransactions(admin, os.Getenv("KAFKA_SERVER") == "sluice")
 }
