@@ -6,7 +6,7 @@ import org.apache.kafka.streams.KafkaStreams;
 import org.apache.kafka.streams.StreamsBuilder;
 import org.apache.kafka.streams.processor.StateRestoreListener;
 
-/** Counts the words of the topic "text" into "counts". The argument is the state directory. */
+/** Counts the words of the topic "text" into "counts". Arguments: STATE_DIR [SETTING=VALUE...] */
 public class WordCount implements StateRestoreListener {
     public static void main(String[] args) {
         var settings = new Properties();
@@ -19,6 +19,10 @@ public class WordCount implements StateRestoreListener {
         settings.put("commit.interval.ms", 200);
         settings.put("repartition.purge.interval.ms", 200);
         settings.put("session.timeout.ms", 10000);
+        for (int i = 1; i < args.length; i++) {
+            var setting = args[i].split("=", 2);
+            settings.put(setting[0], setting[1]);
+        }
 
         var builder = new StreamsBuilder();
         builder.<String, String>stream("text")
