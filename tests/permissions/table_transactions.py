@@ -89,7 +89,9 @@ ENTRIES = [
         own_account=True,
     ),
     as_producer(
-        "InitProducerId transaction", "", lambda t: producer(t, transaction_timeout_ms=60000)
+        "InitProducerId transaction",
+        "",
+        lambda t: producer(t, producer_epoch=0, transaction_timeout_ms=60000),
     ),
     as_producer("AddPartitionsToTxn", f"{PUT} stream", add_partition),
     as_producer("AddOffsetsToTxn", USE_GROUP, lambda t: producer(t, group_id=t.kafka_group)),

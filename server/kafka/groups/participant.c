@@ -52,11 +52,27 @@ static void on_group_joined(const struct front_shard_result *result, void *user)
     kafka_coordinator_resume(q);
 }
 
+static bool are_all_topics_denied(const struct kafka_coordinator_request *q)
+{
+    const struct kafka_txn_offset_commit_request *commit = q->op.request;
+    for (int32_t i = 0; i < commit->n_topics; i++) {
+        if (kafka_group_passes_check(&q->caller, KAFKA_CHECK_LISTED_TOPIC,
+                                     commit->topics[i].name)) {
+            return false;
+        }
+    }
+    return commit->n_topics > 0;
+}
+
 bool kafka_participant_join(struct kafka_group_participant *p, struct kafka_coordinator_request *q)
 {
     const struct kafka_txn_offset_commit_request *commit = q->op.request;
     if (commit->group_id[0] == '\0' || strlen(commit->group_id) > KAFKA_GROUP_NAME_MAX) {
         q->op.join_error = KAFKA_E_INVALID_GROUP_ID;
+        return false;
+    }
+    if (are_all_topics_denied(q)) { /* a denied request must not begin a transaction */
+        q->op.join_error = KAFKA_E_TOPIC_AUTHORIZATION_FAILED;
         return false;
     }
     struct kafka_group_join *join = q->join = xcalloc(1, sizeof *join);
