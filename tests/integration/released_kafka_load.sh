@@ -2,12 +2,14 @@
 # Upgrades the third release under load, and adds to that load: Kafka producers with every codec,
 # consumer groups, a compacted topic that the release has split and compacted, a topic with
 # compact,delete, a query and a delivery. All of them continue until level 15 is in use.
+# released_transactions.bash adds transactions, and released clients that read them.
 integration=$(dirname "${BASH_SOURCE[0]}")
 # These need the network, which the test does not have.
 python=$("$integration/../kafka/install" python)/bin/python || exit
 duckdb=$("$integration/../../client/query/library" "$integration/../../build-duckdb") || exit
 cluster_options=(--workers 2 --set kafka=on)
 RATE=${RATE:-400}
+. "$integration/released_transactions.bash"
 
 old_cli() { exits 0 "$past/build/sluice" "$@"; }
 new_cli() { exits 0 "$sluice" "$@"; }
@@ -44,6 +46,7 @@ before_upgrade() {
     started_pids+=($!)
     disown # suppresses the shell's message when the process is killed
     must "the release creates the topics and jobs" create_with_release
+    must "it creates the topics for transactions" create_ledger
     "$python" "$integration/released_kafka_load.py" "$brokers" "$work/acked" 2>"$work/kafka.err" &
     clients=$!
     started_pids+=("$clients")
@@ -54,7 +57,10 @@ before_upgrade() {
     must "its query runs" until_ok 60 has_results
 }
 
-while_down() { must "Kafka's producers write without node $1" produces_more; }
+while_down() {
+    check_refusal "$1"
+    must "Kafka's producers write without node $1" produces_more
+}
 
 # ---- readers, which print "PARTITION OFFSET KEY VALUE" -------------------------------------------
 
@@ -139,6 +145,7 @@ after_upgrade() {
     must "the level rises" until_prints 30 15 feature_level
     must "another setting is changed" new_cli stream update both --config segment.ms=60000
     must "Kafka's producers write at level 15" produces_more
+    must "a transaction commits, without another restart" commits 1 2
     must "the topic is compacted at level 15" compacts_again
     must "the producers still write" produces_more
     kill -TERM "$clients"
@@ -147,6 +154,7 @@ after_upgrade() {
     check_readers
     check_long_name
     check_deferred_compaction
+    check_transaction_readers
 }
 
 . "$integration/released_load.sh" f3b3ac6a28b1be7ce487a120580ece75e60a3778
