@@ -144,9 +144,7 @@ class Reader:
                 print(error, file=sys.stderr)
 
 
-def main() -> None:
-    bootstrap, topic, role, number, rate = sys.argv[1:]
-    signal.signal(signal.SIGTERM, lambda *_: stopping.set())
+def connection_settings(bootstrap: str) -> dict[str, object]:
     settings: dict[str, object] = {
         'bootstrap.servers': bootstrap,
         'topic.metadata.refresh.interval.ms': 1000 * METADATA_S,
@@ -161,6 +159,13 @@ def main() -> None:
             'ssl.certificate.location': os.environ['SLUICE_CERT'],
             'ssl.key.location': os.environ['SLUICE_KEY'],
         }
+    return settings
+
+
+def main() -> None:
+    bootstrap, topic, role, number, rate = sys.argv[1:]
+    signal.signal(signal.SIGTERM, lambda *_: stopping.set())
+    settings = connection_settings(bootstrap)
     if role == 'produce':
         produce(settings, topic, int(number), float(rate))
     else:

@@ -1,6 +1,6 @@
 /* workload.c: sluice-workload: clients that put unique records and read them back in every way there is, writing a history that sluice-check judges.
  *
- * sluice-workload run --workload W1..W10 --endpoints LIST [--kinesis URL,URL] --stream NAME --shards N --seed N --history FILE
+ * sluice-workload run --workload W1..W11 --endpoints LIST [--kinesis URL,URL] --stream NAME --shards N --seed N --history FILE
  *                     [--producers N] [--readers N] [--rate N] [--keys N] [--reshard SECONDS] [--rotate MS]
  *     makes the stream if there is none, prints `ready` once each shard has acknowledged something, and goes on until SIGTERM; then it waits, at most 60 s, for the
  *     outcome of every put and for the readers to reach the end. Exit status 0, or 1 with the reason
@@ -285,8 +285,8 @@ int main(int argc, char **argv)
     }
     bool one_digit = r->workload[0] == 'W' && r->workload[1] >= '1' && r->workload[1] <= '9' &&
                      r->workload[2] == '\0';
-    if (!one_digit && strcmp(r->workload, "W10") != 0) {
-        return usage("--workload: W1 to W10");
+    if (!one_digit && strcmp(r->workload, "W10") != 0 && strcmp(r->workload, "W11") != 0) {
+        return usage("--workload: W1 to W11");
     }
     r->rate = r->rate != 0 ? r->rate : strcmp(r->workload, "W4") == 0 ? 200 : 2000;
     r->history = fopen(history, "a");

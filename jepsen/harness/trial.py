@@ -17,6 +17,7 @@ from .progress import check_progress
 from .queries import Queries
 from .status import StatusMonitor
 from .tiering import Tiering
+from .transactions import Transactions
 
 VALID, ANOMALIES, USAGE, UNKNOWN, SKIPPED = 0, 1, 2, 3, 77
 RETENTION_NS = 24 * 3600 * 10**9  # of a stream that nobody asked anything else of
@@ -38,10 +39,11 @@ WORKLOADS = {
     'W8': 'as W1, while two sluice-workers run continuous queries of another stream, which is split and merged, and are killed, suspended, added and removed',
     'W9': 'as W2, with reads from the trim horizon, while the records are tiered and backed up to an object store that hangs, fails and lies',
     'W10': 'as W2, every 3 s, with idempotent Kafka producers and a Kafka consumer on the stream',
+    'W11': 'as W1, with Kafka transactions and their readers on two streams that are resharded',
 }
-WORKERS = {'W3': Consumers, 'W7': Deliveries, 'W8': Queries, 'W9': Tiering}
+WORKERS = {'W3': Consumers, 'W7': Deliveries, 'W8': Queries, 'W9': Tiering, 'W11': Transactions}
 SETTINGS = {'W6': {'time-scale': TIME_SCALE}, 'W9': {'time-scale': TIME_SCALE, 'store-extent': '1MiB'},
-            'W10': {'kafka': 'on'}}
+            'W10': {'kafka': 'on'}, 'W11': {'kafka': 'on'}}
 OPERATED_SETTINGS = {'replace-after-s': 15}  # so that a lasting fault starts repairs
 RECOVERY_S = 10  # of clients and of the verdict during a lasting fault, whatever --patience is
 
