@@ -24,7 +24,7 @@
 
 enum { DEATHS_WANTED = 3, ROUNDS_MAX = 12 }; /* per cell of points.h */
 enum { TIERING_SEEDS_MIN = 4 }; /* fewer seeds may release nothing by chance */
-enum { PROFILES_MAX = 32, BATCH_MAX = 32, JOBS_MAX = 64, RUNNING_MAX = JOBS_MAX * (BATCH_MAX + 1), SEED_SECONDS_MAX = 240, HARM_SECONDS_MAX = 8, TOLD_MAX = 8 };
+enum { PROFILES_MAX = 40, BATCH_MAX = 32, JOBS_MAX = 64, RUNNING_MAX = JOBS_MAX * (BATCH_MAX + 1), SEED_SECONDS_MAX = 240, HARM_SECONDS_MAX = 8, TOLD_MAX = 8 };
 
 struct job {
     const struct world_options *options;

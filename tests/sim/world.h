@@ -69,6 +69,7 @@ struct world_profile {
     bool copies;                          /* workers write what they make of the stream into another one (copies.c) */
     bool tiering;                         /* the cluster has an object store (tiering.h) */
     bool operated;                        /* an operator changes the cluster (operator/) */
+    bool transactions;                    /* with `operated`: Kafka transactions run meanwhile */
 };
 const struct world_profile *profile_find(const char *name); /* NULL: unknown */
 const struct world_profile *profile_at(size_t i);       /* NULL: there are no more */

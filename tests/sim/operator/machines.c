@@ -44,6 +44,17 @@ uint32_t machines_member_ids(const struct operation *op)
     return ids;
 }
 
+const struct world_node *machines_find(const struct operation *op, const char *host)
+{
+    FOR_EACH_MACHINE(op, n)
+    {
+        if (strcmp(host, sim_host_name(n->host)) == 0) {
+            return n;
+        }
+    }
+    return NULL;
+}
+
 struct world_node *machines_pick_member(struct operation *op)
 {
     struct world_node *n = NULL;

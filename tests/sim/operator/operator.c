@@ -8,6 +8,7 @@
 #include "proto/util/strbuf.h"
 #include "tests/sim/operator/operator_impl.h"
 #include "tests/sim/operator/probes.h"
+#include "tests/sim/operator/transactions.h"
 
 enum { READY_SECONDS = 20 };
 enum { POLL_MS = 300, POLL_TIMEOUT_MS = 2000, WAIT_STEP_MS = 50, REQUEST_TIMEOUT_MS = 600000 };
@@ -353,7 +354,7 @@ struct operation *operator_install(struct world *w)
     op->world = w;
     op->action = "install";
     op->outage = "no fault";
-    op->large_state = w->options.seed % 32 == 8;
+    op->large_state = w->options.seed % 32 == 8 && !w->options.profile->transactions;
     w->suspended = true;
     machines_init(op);
     if (w->options.seed % 4 == 1) {
@@ -375,6 +376,9 @@ bool operator_run(struct operation *op, uint64_t until_ns)
     op->probes = probes_start(op);
     if (op->probes == NULL) {
         return false;
+    }
+    if (op->world->options.profile->transactions) {
+        txn_workload_start(op);
     }
     if (op->forgets_founder) {
         grow_single_node(op);
@@ -400,6 +404,9 @@ bool operator_run(struct operation *op, uint64_t until_ns)
         } while ((done >> next & 1) != 0);
     } while (operator_now(op) < until_ns && !op->large_state && op->world->result->anomalies == 0);
 
+    if (op->transactions != NULL) {
+        txn_workload_finish(op->transactions);
+    }
     op->action = "converge";
     workload_stop_reshards(op->world->workload);
     check_convergence(op);

@@ -26,10 +26,14 @@ enum { BALLAST_SHARDS = 12, BALLAST_RECORDS = 512, BALLAST_RECORD_BYTES = 24 << 
 /* The numbers of jepsen/README.md. */
 enum {
     ANOMALY_DIVERGED = 1,
+    ANOMALY_LOST = 2,
     ANOMALY_TWO_VALUES = 3,
+    ANOMALY_ABORTED_READ = 4,
+    ANOMALY_DUPLICATE = 5,
     ANOMALY_GAP = 8,
     ANOMALY_LIVENESS = 21,
-    ANOMALY_METADATA = 23
+    ANOMALY_METADATA = 23,
+    ANOMALY_TORN = 29
 };
 
 /* The last reply to `cluster status` from the controller's leader. */
@@ -85,6 +89,7 @@ struct operation {
     uint64_t running_at[IDS_MAX];
     struct group_truth groups[GROUPS_MAX];
     struct probes *probes;
+    struct txn_workload *transactions; /* NULL unless the profile has them */
 };
 
 static inline uint64_t operator_now(const struct operation *op)
@@ -136,6 +141,8 @@ unsigned machine_zone(const struct world_node *n);
 /* Returns true if the machine's disk cannot hold a replica of every shard. */
 bool machine_is_small(const struct world_node *n);
 uint32_t machines_member_ids(const struct operation *op);
+/* Returns the machine with this host name, or NULL. */
+const struct world_node *machines_find(const struct operation *op, const char *host);
 /* Returns a random member. */
 struct world_node *machines_pick_member(struct operation *op);
 /* Returns a random idle machine of the zone, or NULL. */

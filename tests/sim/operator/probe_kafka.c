@@ -1,11 +1,7 @@
 /* probe_kafka.c: Produce and Fetch. Like Kafka's clients, a probe uses the leader that Metadata
  * names, and requests Metadata again only after an error. */
+#include "tests/sim/operator/kafka_connection.h"
 #include "tests/sim/operator/probes.h"
-
-#define CHECK sluice_assert
-#include "tests/unit/server/kafka/kafka_batches.h"
-
-enum { METADATA_VERSION = 12, KAFKA_PORT = 9092, PRODUCE_TIMEOUT_MS = 30000 };
 
 struct kafka_probe {
     struct kafka_client *client;     /* NULL: there is no connection */
@@ -16,32 +12,13 @@ struct kafka_probe {
     uint64_t sent_at;
 };
 
-/* The probe owns the client until it has hung up and the connection has closed. */
-static void connection_closed(struct env_conn *conn)
-{
-    conn->user = NULL;
-}
-
 static void dial(struct probe *p, const struct world_node *server, bool at_leader)
 {
-    static const struct env_conn_ops ops = {.connected = kafka_client_connected,
-                                            .read = kafka_client_read,
-                                            .closed = connection_closed};
     struct kafka_probe *state = p->state;
-    struct kafka_client *c = xmalloc(sizeof *c);
-    *c = (struct kafka_client){.client_id = "probe", .conn = {.ops = &ops, .user = c}};
-    arena_init(&c->arena, SIZE_MAX);
-    *state = (struct kafka_probe){
-        .client = c, .server = server, .at_leader = at_leader, .sent_at = operator_now(p->op)};
-    sluice_assert(env_connect(p->env, &c->conn, sim_host_name(server->host), KAFKA_PORT) == 0);
-}
-
-static void free_client(struct kafka_client *c)
-{
-    arena_deinit(&c->arena);
-    out_free(&c->input);
-    free(c->sent);
-    free(c);
+    *state = (struct kafka_probe){.client = connection_open(p->env, server),
+                                  .server = server,
+                                  .at_leader = at_leader,
+                                  .sent_at = operator_now(p->op)};
 }
 
 static void give_up(struct probe *p, const char *what, int code)
@@ -54,40 +31,10 @@ static void give_up(struct probe *p, const char *what, int code)
 
 /* ---- Metadata ---- */
 
-static void send_metadata(struct kafka_client *c)
-{
-    struct kafka_metadata_request *q = KAFKA_NEW(c, metadata_request);
-    q->allow_auto_topic_creation = false;
-    KAFKA_ARENA_ARRAY(&c->arena, q, topics, 1)->name = PROBE_STREAM;
-    KAFKA_SEND(c, METADATA_VERSION, q);
-}
-
-/* Returns NULL if the response names no leader, or lacks its address. */
-static const struct world_node *find_leader(const struct probe *p,
-                                            const struct kafka_metadata_response *r)
-{
-    int32_t leader = -1;
-    for (int32_t i = 0; i < r->topics->n_partitions; i++) {
-        if (r->topics->partitions[i].partition_index == (int32_t)p->shard) {
-            leader = r->topics->partitions[i].leader_id;
-        }
-    }
-    for (int32_t i = 0; i < r->n_brokers; i++) {
-        FOR_EACH_MACHINE(p->op, n)
-        {
-            if (r->brokers[i].node_id == leader &&
-                strcmp(r->brokers[i].host, sim_host_name(n->host)) == 0) {
-                return n;
-            }
-        }
-    }
-    return NULL;
-}
-
 static void handle_metadata(struct probe *p, const struct kafka_metadata_response *r)
 {
     struct kafka_probe *state = p->state;
-    const struct world_node *leader = find_leader(p, r);
+    const struct world_node *leader = connection_find_leader(p->op, r, (int32_t)p->shard);
     if (leader == NULL) {
         give_up(p, "Metadata names no leader", r->topics->error_code);
         return;
@@ -103,24 +50,8 @@ static void handle_metadata(struct probe *p, const struct kafka_metadata_respons
 
 static void send_produce(struct probe *p, struct kafka_client *c)
 {
-    struct out_buffer fields = {0};
-    out_field(&fields, NULL, 0);
-    out_field(&fields, &p->value, sizeof p->value);
-    out_u8(&fields, 0);
-    struct test_batch batch = {0};
-    add_record(&batch, SIM_WALL_START_MS, (struct kafka_bytes){fields.data, fields.len});
-    struct kafka_bytes records = encode_batch(batch);
-
-    struct kafka_produce_request *q = KAFKA_NEW(c, produce_request);
-    q->acks = -1;
-    q->timeout_ms = PRODUCE_TIMEOUT_MS;
-    KAFKA_ARENA_ARRAY(&c->arena, q, topic_data, 1)->name = PROBE_STREAM;
-    *KAFKA_ARENA_ARRAY(&c->arena, q->topic_data, partition_data, 1) =
-        (struct kafka_produce_request_partition_data){(int32_t)p->shard, records};
-    KAFKA_SEND(c, PRODUCE_VERSION, q);
-    free((void *)records.data);
-    out_free(&batch.records);
-    out_free(&fields);
+    const struct test_batch batch = {.partition = (int32_t)p->shard};
+    connection_send_produce(c, PRODUCE_VERSION, p->stream, batch, p->value);
 }
 
 static void handle_produce(struct probe *p, const struct kafka_produce_response *r)
@@ -136,9 +67,10 @@ static void handle_produce(struct probe *p, const struct kafka_produce_response 
 static void send_fetch(struct probe *p, struct kafka_client *c)
 {
     struct kafka_fetch_request *q = KAFKA_NEW(c, fetch_request);
+    q->isolation_level = p->transactional ? 1 : 0;
     q->min_bytes = 1;
     q->max_wait_ms = PROBE_PAUSE_MS;
-    KAFKA_ARENA_ARRAY(&c->arena, q, topics, 1)->topic = PROBE_STREAM;
+    KAFKA_ARENA_ARRAY(&c->arena, q, topics, 1)->topic = p->stream;
     struct kafka_fetch_request_partition *partition =
         KAFKA_ARENA_ARRAY(&c->arena, q->topics, partitions, 1);
     partition->partition = (int32_t)p->shard;
@@ -149,7 +81,7 @@ static void send_fetch(struct probe *p, struct kafka_client *c)
 
 static void handle_fetch(struct probe *p, const struct kafka_fetch_response *r)
 {
-    struct fetched f = fetched_of(r, 0);
+    struct fetched f = p->transactional ? fetched_committed(r, 0) : fetched_of(r, 0);
     if (f.error == KAFKA_E_OFFSET_OUT_OF_RANGE) { /* a consumer would reset its position */
         operator_fail(p->op, ANOMALY_GAP, "Fetch of shard %u: offset out of range", p->shard);
     } else if (f.error != 0) {
@@ -163,6 +95,9 @@ static void handle_fetch(struct probe *p, const struct kafka_fetch_response *r)
         if ((uint64_t)f.records[i].offset >= p->next_offset) {
             probe_received(p, (uint64_t)f.records[i].offset, cursor_take(&fields, len), len);
         }
+    }
+    if (p->transactional && f.next > (int64_t)p->next_offset) {
+        p->next_offset = (uint64_t)f.next;
     }
     free(f.records);
 }
@@ -183,8 +118,7 @@ static void step_connected(struct probe *p)
         } else {
             handle_produce(p, response);
         }
-        arena_deinit(&c->arena);
-        arena_init(&c->arena, SIZE_MAX);
+        connection_clear(c);
     } else if (state->in_flight || !c->connected) {
         if (probe_timed_out(p, state->server, state->sent_at)) {
             give_up(p, "timed out", 0);
@@ -193,7 +127,7 @@ static void step_connected(struct probe *p)
         state->in_flight = true;
         state->sent_at = operator_now(p->op);
         if (!state->at_leader) {
-            send_metadata(c);
+            connection_send_metadata(c, p->stream);
         } else if (p->kind->reads) {
             send_fetch(p, c);
         } else {
@@ -208,12 +142,12 @@ static void step(struct probe *p)
     struct kafka_client *c = state->client;
     if (c != NULL && !c->ended) {
         step_connected(p);
-    } else if (c != NULL && c->conn.user == NULL) {
+    } else if (c != NULL && connection_is_closed(c)) {
         const struct world_node *leader = state->next;
         if (leader == NULL && state->server != NULL) {
             give_up(p, "the connection has ended", 0);
         }
-        free_client(c);
+        connection_free(c);
         state->client = NULL;
         if (leader != NULL) {
             dial(p, leader, true);

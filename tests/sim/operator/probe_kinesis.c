@@ -119,10 +119,10 @@ static void step_put(struct probe *p)
     if (may_send(p)) {
         char data[16] = "";
         base64_encode(data, &p->value, sizeof p->value);
-        send_request(p, "PutRecord",
-                     json_pack("{ss ss ss}", "StreamName", PROBE_STREAM, "PartitionKey", p->key,
-                               "Data", data),
-                     handle_put);
+        send_request(
+            p, "PutRecord",
+            json_pack("{ss ss ss}", "StreamName", p->stream, "PartitionKey", p->key, "Data", data),
+            handle_put);
     }
 }
 
@@ -145,8 +145,11 @@ static void handle_records(struct probe *p, const json_t *body)
         sluice_assert(base64_decode(data, text, strlen(text), &len, &bad_at) == BASE64_OK);
         probe_received(p, offset_of(record), data, len);
     }
-    snprintf(state->iterator, sizeof state->iterator, "%s",
-             string_member(body, "NextShardIterator"));
+    p->ended = p->transactional && !json_is_string(json_object_get(body, "NextShardIterator"));
+    if (!p->ended) {
+        snprintf(state->iterator, sizeof state->iterator, "%s",
+                 string_member(body, "NextShardIterator"));
+    }
 }
 
 static void step_read(struct probe *p)
@@ -163,7 +166,7 @@ static void step_read(struct probe *p)
     char shard[32];
     snprintf(shard, sizeof shard, "shardId-%012u", p->shard);
     send_request(p, "GetShardIterator",
-                 json_pack("{ss ss ss}", "StreamName", PROBE_STREAM, "ShardId", shard,
+                 json_pack("{ss ss ss}", "StreamName", p->stream, "ShardId", shard,
                            "ShardIteratorType", "TRIM_HORIZON"),
                  handle_iterator);
 }

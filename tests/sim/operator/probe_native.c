@@ -29,7 +29,7 @@ static void step_put(struct probe *p)
     struct native_probe *state = p->state;
     if (state->producer == NULL) {
         const struct sluice_producer_options o = {0};
-        sluice_assert(sluice_producer_open(p->client, PROBE_STREAM, &o, &state->producer) == 0);
+        sluice_assert(sluice_producer_open(p->client, p->stream, &o, &state->producer) == 0);
     }
     if (!state->in_flight && probe_is_due(p)) {
         const struct sluice_record record = {.key = p->key,
@@ -46,6 +46,10 @@ static void step_put(struct probe *p)
 
 static void report_end(struct probe *p, const struct sluice_read_end *end)
 {
+    if (p->transactional && end->code == 0) {
+        p->ended = true;
+        return;
+    }
     operator_fail(p->op, ANOMALY_GAP, "%s of shard %u ended: %s: %s", p->kind->name, p->shard,
                   sluice_error_name(end->code), end->message);
 }
@@ -70,8 +74,8 @@ static void step_read(struct probe *p)
     const struct sluice_reader_options o = {
         .spread = p->shard > 0, .records = records_read, .ended = reader_ended, .user = p};
     if (state->reader == NULL) {
-        sluice_assert(sluice_reader_open(p->client, PROBE_STREAM, p->shard, &horizon, &o,
-                                         &state->reader) == 0);
+        sluice_assert(
+            sluice_reader_open(p->client, p->stream, p->shard, &horizon, &o, &state->reader) == 0);
     }
 }
 
@@ -104,10 +108,14 @@ static void push_ended(struct sluice_subscription *s, const struct sluice_read_e
 static void step_push(struct probe *p)
 {
     struct native_probe *state = p->state;
-    const struct sluice_subscription_options o = {
-        .consumer = PROBE_STREAM, .pushed = records_pushed, .ended = push_ended, .user = p};
+    const uint32_t accepts = p->transactional ? BATCH_ACCEPTS_SPARSE : 0;
+    const struct sluice_subscription_options o = {.consumer = p->stream,
+                                                  .accepts = accepts,
+                                                  .pushed = records_pushed,
+                                                  .ended = push_ended,
+                                                  .user = p};
     if (state->subscription == NULL) {
-        sluice_assert(sluice_subscription_open(p->client, PROBE_STREAM, p->shard, &horizon, &o,
+        sluice_assert(sluice_subscription_open(p->client, p->stream, p->shard, &horizon, &o,
                                                &state->subscription) == 0);
     }
 }

@@ -5,6 +5,8 @@
 #include <stdarg.h>
 #include <stdio.h>
 
+#include "tests/sim/operator/transactions.h"
+
 enum {
     STEP_MS = 50,
     RETRY_MS = 200,
@@ -70,7 +72,7 @@ void probe_failed(struct probe *p, const char *format, ...)
     va_start(args, format);
     vsnprintf(p->error, sizeof p->error, format, args);
     va_end(args);
-    operator_log(p->op, "%s of shard %u: %s", p->kind->name, p->shard, p->error);
+    operator_log(p->op, "%s of %s, shard %u: %s", p->kind->name, p->stream, p->shard, p->error);
     p->send_at = operator_now(p->op) + RETRY_MS * MS;
 }
 
@@ -104,6 +106,10 @@ void probe_acknowledged(struct probe *p, uint64_t offset)
 
 void probe_received(struct probe *p, uint64_t offset, const void *data, size_t len)
 {
+    if (p->transactional) {
+        txn_check_record(p, offset, data, len);
+        return;
+    }
     if (offset != p->next_offset || len != sizeof p->value) {
         operator_fail(p->op, ANOMALY_GAP,
                       "%s of shard %u: got %zu bytes at offset %" PRIu64 ", but is at %" PRIu64,
@@ -201,6 +207,7 @@ static void probes_main(struct env *env, void *arg)
                                 .env = env,
                                 .client = client,
                                 .state = xcalloc(1, kinds[i]->state_size),
+                                .stream = PROBE_STREAM,
                                 .shard = shard,
                                 .progress_at = operator_now(op)};
             find_key(stream, p);
@@ -210,12 +217,17 @@ static void probes_main(struct env *env, void *arg)
     env_timer_start_ms(&all->timer, STEP_MS);
 }
 
-struct probes *probes_start(struct operation *op)
+bool probes_create_stream(struct operation *op, const char *name, unsigned shards)
 {
     Sluice__ConsumerRegister m = SLUICE__CONSUMER_REGISTER__INIT;
-    m.stream = m.name = (char *)PROBE_STREAM;
-    if (!contents_create_stream(op, PROBE_STREAM, PROBE_SHARDS) ||
-        !operator_insist(op, FRAME_CONSUMER_REGISTER, &m.base)) {
+    m.stream = m.name = (char *)name;
+    return contents_create_stream(op, name, shards) &&
+           operator_insist(op, FRAME_CONSUMER_REGISTER, &m.base);
+}
+
+struct probes *probes_start(struct operation *op)
+{
+    if (!probes_create_stream(op, PROBE_STREAM, PROBE_SHARDS)) {
         return NULL;
     }
     struct probes *all = xcalloc(1, sizeof *all);

@@ -6,7 +6,7 @@
 
 #include "tests/sim/operator/operator_impl.h"
 
-#define PROBE_STREAM "probe" /* also the name of its registered consumer */
+#define PROBE_STREAM "probe"
 
 enum { PROBE_SHARDS = 3, PROBE_PAUSE_MS = 500 /* between a probe's requests */ };
 
@@ -31,7 +31,10 @@ struct probe {
     struct env *env;
     struct sluice_client *client;
     void *state; /* the kind's own; zeroed at first */
+    const char *stream;
     uint32_t shard;
+    bool transactional;   /* a committed reader of transactions.h */
+    bool ended;           /* such a reader has finished a closed shard */
     char key[16];         /* a partition key of the shard */
     uint64_t value;       /* of a writer's record in flight */
     uint64_t next_offset; /* of a reader */
@@ -41,6 +44,8 @@ struct probe {
     char error[160]; /* the last one, for messages */
 };
 
+/* Creates a stream with a registered consumer of the same name. Returns false after an anomaly. */
+bool probes_create_stream(struct operation *op, const char *name, unsigned shards);
 /* Creates the stream and starts the probes. */
 struct probes *probes_start(struct operation *op);
 /* Fails if a probe has stalled although its shard has had a connected majority. */

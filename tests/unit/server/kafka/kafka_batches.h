@@ -105,17 +105,26 @@ static inline void decode_fetched_batch(struct cursor *c, struct fetched *f)
     CHECK(c->p == h + len);
 }
 
-static inline struct fetched fetched_of(const struct kafka_fetch_response *r, int i)
+/* Decodes a partition of a response to a read_committed Fetch. */
+static inline struct fetched fetched_committed(const struct kafka_fetch_response *r, int i)
 {
     CHECK(r != NULL);
     const struct kafka_fetch_response_partition_data *p = &r->responses->partitions[i];
     struct fetched f = {
         .error = p->error_code, .start = p->log_start_offset, .end = p->high_watermark, .next = -1};
-    CHECK(p->records.data != NULL && p->last_stable_offset == p->high_watermark);
+    CHECK(p->records.data != NULL && p->last_stable_offset <= p->high_watermark);
     for (struct cursor c = {.p = p->records.data, .left = p->records.len}; c.left > 0;) {
         decode_fetched_batch(&c, &f);
     }
-    CHECK(f.next <= f.end);
+    CHECK(f.next <= p->last_stable_offset);
+    return f;
+}
+
+/* Decodes a partition that has no open transaction. */
+static inline struct fetched fetched_of(const struct kafka_fetch_response *r, int i)
+{
+    struct fetched f = fetched_committed(r, i);
+    CHECK(r->responses->partitions[i].last_stable_offset == f.end);
     return f;
 }
 
