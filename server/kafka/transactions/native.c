@@ -159,7 +159,8 @@ static void on_timeout(struct env_timer *timer)
     }
 }
 
-/* Sends the request to the id's coordinator, or to all that exist if the id is empty. */
+/* Sends the request to the id's coordinator, or to all if the id is empty. A restarted node's map
+ * can lack a coordinator's stream, so each exchange confirms an absence. */
 static int contact_coordinators(struct transaction_request *q, const char *account, const char *id)
 {
     struct lane *l = q->request->home;
@@ -169,8 +170,7 @@ static int contact_coordinators(struct transaction_request *q, const char *accou
     q->client = front_client_open_for_lane(l, q->request->caller, account);
     int code = 0;
     for (unsigned slot = 0; slot < KAFKA_GROUP_STREAMS && code == 0; slot++) {
-        bool exists = cluster_map_stream(l->map, account, transaction_stream_name(slot).text);
-        if (id[0] != '\0' ? transaction_slot(id) != slot : !exists) {
+        if (id[0] != '\0' && transaction_slot(id) != slot) {
             continue;
         }
         q->exchanges[slot] =
@@ -185,7 +185,7 @@ static int contact_coordinators(struct transaction_request *q, const char *accou
         code = kafka_group_exchange_start(&q->exchanges[slot]);
     }
     uint64_t timeout_ms = q->abort != NULL && q->abort->force ? FORCE_AFTER_MS : REPLY_WITHIN_MS;
-    env_timer_start_ms(&q->timeout, q->n_pending > 0 ? timeout_ms : 0);
+    env_timer_start_ms(&q->timeout, timeout_ms);
     return code;
 }
 
