@@ -77,14 +77,18 @@ stops_at_gap() {
     exits 1 timeout 120 "$past/build/sluice" "$@" && says "$at_gap" &&
         [ "$(join_rounds "$work/out")" = '1 2' ]
 }
-job_reports_gap() { old_cli -o json "$1" describe ledger && grep -q "$at_gap" "$work/out"; }
+# A released worker puts no read errors into a job's status, but the job falls behind.
+job_reports_gap() { # KIND
+    grep -q "$1:ledger: .*$at_gap" "$work/worker.log" && old_cli -o json "$1" describe ledger &&
+        jq -e '.records_behind > 0 and .ms_behind > 0' "$work/out" >/dev/null
+}
 
 check_released_at_gap() {
     check "the released get stops at the gap, with the reason" stops_at_gap get ledger
     check "so does its tail" stops_at_gap tail ledger --consumer tail --start oldest
     check "its consumer logs the reason" until_ok 20 grep -q "$at_gap" "$work/consumer.log"
-    check "the delivery's status has the reason" until_ok 20 job_reports_gap delivery
-    check "so has the query's" until_ok 20 job_reports_gap query
+    check "the delivery logs it, and shows its lag" until_ok 10 job_reports_gap delivery
+    check "so does the query" until_ok 10 job_reports_gap query
     check_followers '1 2'
 }
 
