@@ -1,6 +1,9 @@
 /* The serials of the transactions that one connection has learned (X4). No I/O.
  *
- * Forgetting one is safe: the client's next EndTxn learns it again, at the cost of one retry. */
+ * Forgetting one is safe: the client's next EndTxn learns it again, at the cost of one retry.
+ *
+ * The front cannot distinguish a live client's retry from a second late EndTxn that arrives on the
+ * same connection after the first was refused. Only version 5 excludes that case. */
 #ifndef SLUICE_KAFKA_TRANSACTIONS_SERIALS_H
 #define SLUICE_KAFKA_TRANSACTIONS_SERIALS_H
 

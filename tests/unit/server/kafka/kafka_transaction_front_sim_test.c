@@ -85,6 +85,19 @@ STORY(one_unknown_partition_keeps_all_from_being_added)
     CHECK(try_batch(t, 9) == KAFKA_E_INVALID_TXN_STATE);
 }
 
+STORY(a_broker_describes_the_longest_timeout)
+{
+    struct test_transactor t = {.c = open_topic(w, 1), .id = "a", .timeout_ms = 900001};
+    const char *name = "transaction.max.timeout.ms";
+    struct kafka_describe_configs_request_resource broker = {4, "1", &name, 1};
+    const struct kafka_describe_configs_request q = {.resources = &broker, .n_resources = 1};
+    const struct kafka_describe_configs_response *r = KAFKA_CALL(t.c, 4, &q);
+    CHECK(r->results->n_configs == 1 && strcmp(r->results->configs->value, "900000") == 0);
+    CHECK(txn_init(&t) == KAFKA_E_INVALID_TRANSACTION_TIMEOUT);
+    t.timeout_ms--;
+    CHECK(txn_init(&t) == 0);
+}
+
 /* ---- routing ---- */
 
 STORY(k4_pipelined_batches_keep_their_order_in_each_epoch)
@@ -242,6 +255,7 @@ int main(void)
         cmocka_unit_test(only_init_producer_id_creates_a_coordinator),
         cmocka_unit_test(a_refused_batch_has_the_error_of_its_version),
         cmocka_unit_test(one_unknown_partition_keeps_all_from_being_added),
+        cmocka_unit_test(a_broker_describes_the_longest_timeout),
         cmocka_unit_test(k4_pipelined_batches_keep_their_order_in_each_epoch),
         cmocka_unit_test(each_id_is_listed_by_one_broker_and_described_by_all),
         cmocka_unit_test(x4_a_forgotten_serial_costs_one_retry),
