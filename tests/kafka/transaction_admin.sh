@@ -48,6 +48,10 @@ check "with the shard" says '^delayed +[12] records? in shard 1 since .* a"b.*<Ã
 check "and no control character" is_printable
 check "the gauge of records" until_prints 10 3 sum_of transaction_delayed_records
 
+must "a user without permissions" exits 0 "$sluice" user create ann
+must "with a key" exits 0 "$sluice" user key create ann
+mapfile -t key < <(grep -o 'AWS_[A-Z_]*=.*' "$work/out")
+
 # Only the coordinator of the next id has a single replica.
 must "one replica" exits 0 "$sluice" cluster config set replicas 1
 must "another transaction" abandon lost payments g
@@ -65,6 +69,9 @@ has_delay() { grep -qF "{stream=\"$1\",account=\"000000000000\",transaction=\"$2
 until_pause_s=1 check "and so does the gauge" until_ok 20 has_delay payments lost
 check "which escapes ids" has_delay orders $'a\\"b\\\\c\\n\e[2J <Ã©>'
 
+check "force needs a permission" exits 1 env -u SLUICE_CERT -u SLUICE_KEY "${key[@]}" \
+    "$sluice" transaction abort lost --force
+check "which is named" says sluice:AbortTransaction
 check "a forced abort" exits 0 "$sluice" transaction abort lost --force
 check "reaches two shards and the group" says 'at 3 of its participants'
 check "readers continue" until_prints 10 later "$sluice" get payments
