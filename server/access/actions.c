@@ -11,6 +11,7 @@
 #include "proto/record_formats.h"
 #include "proto/unpack.h"
 #include "server/access/actions_jobs.h"
+#include "server/access/actions_kafka.h"
 #include "server/access/actions_quotas.h"
 #include "server/access/log_rights.h"
 #include "sluice.pb-c.h"
@@ -22,8 +23,6 @@
 #define USER(name) {"iam:" name, ACTION_ON_USER}
 #define POLICY(name) {"iam:" name, ACTION_ON_POLICY}
 #define APPLICATION(name) {"sluice:" name, ACTION_ON_APPLICATION}
-#define KAFKA_GROUP(verb) {"sluice:" verb "Application", ACTION_ON_KAFKA_GROUP}
-#define TRANSACTION(verb) {"sluice:" verb "Transaction", ACTION_ON_KAFKA_TRANSACTION}
 #define ALL(name) {name, ACTION_ON_ALL}
 #define CLUSTER(name) {name, ACTION_ON_CLUSTER}
 
@@ -503,59 +502,12 @@ static void statement(struct actions *a) { a->n = actions_statement(a, a->all); 
 static void log_group_change(struct actions *a) { actions_log_group_change(a); }
 static void log_group_list(struct actions *a) { actions_log_group_list(a); }
 
-/* ---- Kafka consumer groups ---- */
+/* ---- Kafka: actions_kafka.c ---- */
 
-const struct action_choice *actions_of_kafka_group(enum kafka_group_action action)
-{
-    static const struct action_choice choices[] = {
-        [KAFKA_GROUP_FIND] = {{KAFKA_GROUP("Use"), KAFKA_GROUP("Describe"), KAFKA_GROUP("Reset"),
-                               KAFKA_GROUP("Delete")}},
-        [KAFKA_GROUP_USE] = {{KAFKA_GROUP("Use")}},
-        [KAFKA_GROUP_DESCRIBE] = {{KAFKA_GROUP("Describe"), KAFKA_GROUP("Use")}},
-        [KAFKA_GROUP_SET_OFFSETS] = {{KAFKA_GROUP("Use"), KAFKA_GROUP("Reset")}},
-        [KAFKA_GROUP_RESET] = {{KAFKA_GROUP("Reset")}},
-        [KAFKA_GROUP_DELETE] = {{KAFKA_GROUP("Delete")}},
-        [KAFKA_TRANSACTION_USE] = {{TRANSACTION("Use")}},
-        [KAFKA_TRANSACTION_DESCRIBE] = {{TRANSACTION("Describe"), TRANSACTION("Use"),
-                                         TRANSACTION("Abort")}},
-        [KAFKA_TRANSACTION_ABORT] = {{TRANSACTION("Abort")}}};
-    return &choices[action];
-}
-
-static void kafka_groups(struct actions *a)
-{
-    static const struct action_choice list = {{ALL("kinesis:ListStreams")}};
-    const Sluice__KafkaGroups *m = (const Sluice__KafkaGroups *)a->message;
-    a->subject.account = m->account;
-    a->subject.kafka_group = m->group;
-    need(a, m->group[0] == '\0' ? &list : actions_of_kafka_group(KAFKA_GROUP_DESCRIBE));
-}
-
-static void kafka_group_change(struct actions *a)
-{
-    const Sluice__KafkaGroupChange *m = (const Sluice__KafkaGroupChange *)a->message;
-    bool deletes = m->change == SLUICE__KAFKA_GROUP_CHANGE__CHANGE__DELETE;
-    a->subject.account = m->account;
-    a->subject.kafka_group = m->group;
-    need(a, actions_of_kafka_group(deletes ? KAFKA_GROUP_DELETE : KAFKA_GROUP_RESET));
-}
-
-static void kafka_transactions(struct actions *a)
-{
-    static const struct action_choice list = {{ALL("kinesis:ListStreams")}};
-    const Sluice__KafkaTransactions *m = (const Sluice__KafkaTransactions *)a->message;
-    a->subject.account = m->account;
-    a->subject.kafka_group = m->id;
-    need(a, m->id[0] == '\0' ? &list : actions_of_kafka_group(KAFKA_TRANSACTION_DESCRIBE));
-}
-
-static void kafka_transaction_abort(struct actions *a)
-{
-    const Sluice__KafkaTransactionAbort *m = (const Sluice__KafkaTransactionAbort *)a->message;
-    a->subject.account = m->account;
-    a->subject.kafka_group = m->id;
-    need(a, actions_of_kafka_group(KAFKA_TRANSACTION_ABORT));
-}
+static void kafka_groups(struct actions *a) { actions_kafka_groups(a); }
+static void kafka_group_change(struct actions *a) { actions_kafka_group_change(a); }
+static void kafka_transactions(struct actions *a) { actions_kafka_transactions(a); }
+static void kafka_transaction_abort(struct actions *a) { actions_kafka_transaction_abort(a); }
 
 /* ---- the cluster ---- */
 

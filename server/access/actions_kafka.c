@@ -1,0 +1,61 @@
+/* See actions_kafka.h. */
+#include "server/access/actions_kafka.h"
+
+#include "sluice.pb-c.h"
+
+/* clang-format off */
+#define KAFKA_GROUP(verb) {"sluice:" verb "Application", ACTION_ON_KAFKA_GROUP}
+#define TRANSACTION(verb) {"sluice:" verb "Transaction", ACTION_ON_KAFKA_TRANSACTION}
+/* clang-format on */
+
+static const struct action_choice list = {{{"kinesis:ListStreams", ACTION_ON_ALL}}};
+
+const struct action_choice *actions_of_kafka_group(enum kafka_group_action action)
+{
+    static const struct action_choice choices[] = {
+        [KAFKA_GROUP_FIND] = {{KAFKA_GROUP("Use"), KAFKA_GROUP("Describe"), KAFKA_GROUP("Reset"),
+                               KAFKA_GROUP("Delete")}},
+        [KAFKA_GROUP_USE] = {{KAFKA_GROUP("Use")}},
+        [KAFKA_GROUP_DESCRIBE] = {{KAFKA_GROUP("Describe"), KAFKA_GROUP("Use")}},
+        [KAFKA_GROUP_SET_OFFSETS] = {{KAFKA_GROUP("Use"), KAFKA_GROUP("Reset")}},
+        [KAFKA_GROUP_RESET] = {{KAFKA_GROUP("Reset")}},
+        [KAFKA_GROUP_DELETE] = {{KAFKA_GROUP("Delete")}},
+        [KAFKA_TRANSACTION_USE] = {{TRANSACTION("Use")}},
+        [KAFKA_TRANSACTION_DESCRIBE] = {{TRANSACTION("Describe"), TRANSACTION("Use"),
+                                         TRANSACTION("Abort")}},
+        [KAFKA_TRANSACTION_ABORT] = {{TRANSACTION("Abort")}}};
+    return &choices[action];
+}
+
+void actions_kafka_groups(struct actions *a)
+{
+    const Sluice__KafkaGroups *m = (const Sluice__KafkaGroups *)a->message;
+    a->subject.account = m->account;
+    a->subject.kafka_group = m->group;
+    a->all[a->n++] = m->group[0] == '\0' ? &list : actions_of_kafka_group(KAFKA_GROUP_DESCRIBE);
+}
+
+void actions_kafka_group_change(struct actions *a)
+{
+    const Sluice__KafkaGroupChange *m = (const Sluice__KafkaGroupChange *)a->message;
+    bool deletes = m->change == SLUICE__KAFKA_GROUP_CHANGE__CHANGE__DELETE;
+    a->subject.account = m->account;
+    a->subject.kafka_group = m->group;
+    a->all[a->n++] = actions_of_kafka_group(deletes ? KAFKA_GROUP_DELETE : KAFKA_GROUP_RESET);
+}
+
+void actions_kafka_transactions(struct actions *a)
+{
+    const Sluice__KafkaTransactions *m = (const Sluice__KafkaTransactions *)a->message;
+    a->subject.account = m->account;
+    a->subject.kafka_group = m->id;
+    a->all[a->n++] = m->id[0] == '\0' ? &list : actions_of_kafka_group(KAFKA_TRANSACTION_DESCRIBE);
+}
+
+void actions_kafka_transaction_abort(struct actions *a)
+{
+    const Sluice__KafkaTransactionAbort *m = (const Sluice__KafkaTransactionAbort *)a->message;
+    a->subject.account = m->account;
+    a->subject.kafka_group = m->id;
+    a->all[a->n++] = actions_of_kafka_group(KAFKA_TRANSACTION_ABORT);
+}
