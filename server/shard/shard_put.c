@@ -107,6 +107,22 @@ static bool key_of(const struct put *put, struct dedupe_key *k)
     return idempotent;
 }
 
+/* A batch of an ended transaction must not stand in for one of the next (X2). An inherited batch
+ * has a negative offset, and the front has it confirmed by the shard that stored it. */
+static void reply_to_duplicate(struct shard *s, struct request *r, const struct dedupe_numbers *n)
+{
+    if (r->message != NULL && (int64_t)n->offset >= 0) {
+        const struct open_transaction *t =
+            transactions_find(s->state.transactions, r->u.put.header.producer_id);
+        if (t == NULL || n->offset < t->from || n->offset >= t->to) {
+            request_error(r, SLUICE_E_PRODUCER_FENCED,
+                          "the batch's sequence belongs to a transaction that has ended", 0, 0);
+            return;
+        }
+    }
+    answer_numbers(s, r, n, true);
+}
+
 /* True if the put was dealt with as a duplicate or a refused sequence (answered, or waiting for the first attempt). */
 static bool settle_producer(struct shard *s, struct request *r, uint64_t time_ms)
 {
@@ -125,7 +141,7 @@ static bool settle_producer(struct shard *s, struct request *r, uint64_t time_ms
     case DEDUPE_NEW:
         return false;
     case DEDUPE_DUPLICATE:
-        answer_numbers(s, r, &numbers, true);
+        reply_to_duplicate(s, r, &numbers);
         return true;
     case DEDUPE_PENDING:
         follow(container_of(found, struct request, u.put.pending), r);
@@ -145,7 +161,7 @@ static void answer_closed(struct shard *s, struct request *r)
     if (key_of(put, &put->pending.key) && !s->state.ignore_producers) {
         enum dedupe_verdict v = dedupe_in_flight_decide(s->in_flight, s->state.dedupe, &put->pending.key, 0, &numbers, &found);
         if (v == DEDUPE_DUPLICATE) {
-            answer_numbers(s, r, &numbers, true);
+            reply_to_duplicate(s, r, &numbers);
             return;
         }
         if (v == DEDUPE_FENCED && dedupe_in_flight_fenced(s->in_flight, s->state.dedupe, put->pending.key.id)) {

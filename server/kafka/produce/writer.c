@@ -192,6 +192,26 @@ static void record_failure(struct kafka_write *write, const struct front_shard_r
     write->writer->draining = true;
 }
 
+/* Only the shard that stored a batch knows whether its transaction is still open (X2). Returns true
+ * if the reply names a batch in an earlier shard; the write is then retried there. */
+static bool retry_at_original(struct kafka_write *write, const Sluice__PutReply *reply)
+{
+    if (!write->batch.transactional || (int64_t)reply->first_offset >= 0) {
+        return false;
+    }
+    struct kafka_attempt *a = &write->attempt;
+    const struct map_stream *s = cluster_map_stream_by_id(write->call->lane->map, write->stream_id);
+    const struct map_partition *p = s != NULL ? map_partition(s, write->response->index) : NULL;
+    uint64_t offset = a->base + reply->first_offset, within;
+    const struct map_shard *original = p != NULL ? map_partition_locate(p, offset, &within) : NULL;
+    write->original_group = original != NULL && original->base <= offset ? original->group : 0;
+    int code = write->original_group != 0 ? SLUICE_E_NOT_READY : SLUICE_E_PRODUCER_FENCED;
+    a->maybe_stored = false;
+    record_failure(write, &(struct front_shard_result){
+                              .code = code, .error = "the batch repeats one in a closed shard"});
+    return true;
+}
+
 static void put_replied(const struct front_shard_result *r, void *user)
 {
     struct kafka_write *write = user;
@@ -202,13 +222,13 @@ static void put_replied(const struct front_shard_result *r, void *user)
     w->in_flight--;
     w->in_flight_bytes -= a->bytes;
     gate_release(gate_of(write), a->share, a->bytes);
-    if (r->code == 0) {
-        const Sluice__PutReply *reply = (const Sluice__PutReply *)r->reply;
+    const Sluice__PutReply *reply = (const Sluice__PutReply *)r->reply;
+    if (r->code != 0) {
+        record_failure(write, r);
+    } else if (!retry_at_original(write, reply)) {
         write->response->base_offset = (int64_t)(a->base + reply->first_offset);
         write->response->log_start_offset = (int64_t)a->start_offset;
         write->response->log_append_time_ms = a->log_append_time ? (int64_t)reply->time_ms : -1;
-    } else {
-        record_failure(write, r);
     }
     front_shard_call_free(r->call);
     writer_step(w);
@@ -320,7 +340,7 @@ static void start_small_write(struct kafka_write *write, const struct map_shard 
     }
 }
 
-/* Finds the partition's open shard and its leader. Returns NULL if there is no such shard now. */
+/* Finds the write's shard and its leader. Returns NULL if there is no such shard now. */
 static const struct map_shard *locate_shard(struct kafka_write *write)
 {
     struct kafka_call *call = write->call;
@@ -331,6 +351,9 @@ static const struct map_shard *locate_shard(struct kafka_write *write)
     }
     write_notice_send(call->lane, call->caller, s, (uint32_t)write->response->index);
     const struct map_shard *shard = map_partition_open_shard(p);
+    if (write->original_group != 0) {
+        shard = cluster_map_shard_by_group(call->lane->map, write->original_group);
+    }
     if (shard != NULL) {
         write->attempt.group = shard->group;
         write->attempt.base = shard->base;

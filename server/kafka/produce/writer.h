@@ -25,7 +25,8 @@ struct kafka_write {
     TAILQ_ENTRY(kafka_write) queue;
     struct kafka_writer *writer;
     uint64_t producer_key;
-    bool large; /* it is converted on a helper thread */
+    uint64_t original_group; /* the closed shard that must confirm a duplicate, or 0 */
+    bool large;              /* it is converted on a helper thread */
     struct kafka_attempt {
         bool tried; /* false for a write that arrived with a refusal */
         bool in_flight, maybe_stored;

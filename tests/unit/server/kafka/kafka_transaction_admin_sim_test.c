@@ -50,14 +50,6 @@ static unsigned lose_coordinator(struct world *w)
     return (node + 1) % 3;
 }
 
-static void split_first_shard(struct world *w)
-{
-    Sluice__StreamReshard m = SLUICE__STREAM_RESHARD__INIT;
-    m.name = TEXT("s");
-    m.request_id = (ProtobufCBinaryData){16, (uint8_t[16]){'s'}};
-    change_stream(w, FRAME_STREAM_RESHARD, &m);
-}
-
 STORY(a_forced_abort_ends_only_its_transaction)
 {
     struct test_transactor kept = open_cluster(w);
@@ -149,7 +141,7 @@ STORY(a_list_has_each_id_once_and_in_order)
 STORY(producers_are_described_across_a_split)
 {
     struct test_transactor first = open_cluster(w);
-    split_first_shard(w);
+    txn_split_first_shard(w);
     CHECK(txn_write(&first, 0, numbered(1, 2)) == 0);
     const struct test_transactor second = begin_transaction(w, "second");
     struct kafka_describe_producers_request_topic topic = {"s", (int32_t[]){0, 2, 9, -1}, 4};

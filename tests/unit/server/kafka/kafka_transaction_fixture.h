@@ -242,4 +242,12 @@ static inline unsigned txn_coordinator_node(struct world *w, const char *id)
     return txn_node_of(txn_leader_of(w, transaction_stream_name(transaction_slot(id)).text, 0));
 }
 
+static inline void txn_split_first_shard(struct world *w)
+{
+    Sluice__StreamReshard m = SLUICE__STREAM_RESHARD__INIT;
+    m.name = TEXT("s");
+    m.request_id = (ProtobufCBinaryData){16, (uint8_t[16]){'s'}};
+    change_stream(w, FRAME_STREAM_RESHARD, &m);
+}
+
 #endif

@@ -178,6 +178,49 @@ STORY(x2_a_batch_needs_an_added_partition)
     CHECK(has_committed(w, 1));
 }
 
+/* KafkaJS reuses the sequence of a batch whose response was lost, also in its next transaction. */
+STORY(x2_only_a_batch_of_the_open_transaction_is_a_duplicate)
+{
+    struct test_transactor t = start_producer(w, false);
+    for (int commit = 0; commit < 2; commit++) {
+        write_everywhere(&t, commit ? 0 : ABORTED);
+        t.sequences[0] = 0;
+        CHECK(txn_write(&t, 0, numbered(commit ? 0 : ABORTED, 1)) == 0);
+        CHECK(txn_end(&t, commit) == 0);
+        for (int round = 0; round < 2; round++) { /* before and after the shard has joined */
+            t.sequences[0] = 0;
+            CHECK(txn_write(&t, 0, numbered(ABORTED, 1)) == KAFKA_E_INVALID_PRODUCER_EPOCH);
+            t.sequences[0] = 1;
+            CHECK(txn_write(&t, 0, numbered(ABORTED, 1)) == 0);
+        }
+        CHECK(txn_init(&t) == 0 && has_committed(w, (size_t)commit));
+    }
+}
+
+BOTH_PROTOCOLS(x2_a_closed_shard_confirms_its_duplicates)
+{
+    struct test_transactor t = start_producer(w, implicit), aborted = txn_open(t.c, "other", false);
+    CHECK(txn_write(&aborted, 0, numbered(ABORTED, 1)) == 0);
+    for (int i = 0; i < 3; i++) {
+        CHECK(txn_write(&t, 0, numbered(i, 1)) == 0);
+    }
+    txn_split_first_shard(w);
+    run_ms(w, 120000);
+    CHECK(txn_end(&aborted, false) == 0);
+    t.sequences[0] = aborted.sequences[0] = 0;
+    CHECK(txn_write(&aborted, 0, numbered(ABORTED, 1)) == KAFKA_E_INVALID_PRODUCER_EPOCH);
+    t.c = kafka_dial(w, 1);
+    int32_t first = t.c->n_sent + 1;
+    for (int i = 0; i < 5; i++) {
+        const struct kafka_produce_request *q = txn_produce_request(&t, 0, numbered(i, 1));
+        KAFKA_SEND(t.c, txn_produce_version(&t), q);
+    }
+    for (int i = 0; i < 5; i++) {
+        CHECK(outcome(t.c, first + i)->base_offset == 1 + i);
+    }
+    CHECK(txn_end(&t, true) == 0 && txn_counts_to(t.c, 0, 5));
+}
+
 STORY(x2_a_repeated_end_spares_the_next_transaction)
 {
     struct test_transactor t = start_producer(w, false);
@@ -408,6 +451,8 @@ int main(void)
         cmocka_unit_test(x1_a_commit_waits_for_an_unavailable_participant),
         cmocka_unit_test(x2_batches_and_joins_race_with_the_abort),
         cmocka_unit_test(x2_a_batch_needs_an_added_partition),
+        cmocka_unit_test(x2_only_a_batch_of_the_open_transaction_is_a_duplicate),
+        cmocka_unit_test(x2_a_closed_shard_confirms_its_duplicates),
         cmocka_unit_test(x2_a_repeated_end_spares_the_next_transaction),
         cmocka_unit_test(x2_a_join_keeps_the_order_and_delays_no_other_producer),
         cmocka_unit_test(x3_a_deadline_survives_elections_and_clock_steps),
