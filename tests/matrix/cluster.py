@@ -106,3 +106,4 @@ class Stream:
         self.rounds = 0
         self.compacts = False
         self.layout = None
+        self.transaction = None  # see states.begin()

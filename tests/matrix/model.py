@@ -85,6 +85,8 @@ class Model:
         self.kafka_ends = Counter()  # of each partition
         self.may_jump = set()  # partitions that were restored after their last record
         self.ancestors = {}
+        self.aborted = 0  # records that are stored, but that no reader gets
+        self.hidden, self.held = 0, set()  # the records and shards that wait for a transaction
 
     def add(self, name, writer, records):
         self.calls += 1
@@ -139,12 +141,20 @@ class Model:
             wanted = layout.shard_of(record.partition_key)
             equal(f"{what} selects the shard of {record.key}", row["shard"], wanted)
 
+    def end_transaction(self, aborted):
+        """`aborted` has the shard and partition of each aborted record."""
+        self.hidden, self.held = 0, set()
+        self.aborted += len(aborted)
+        self.ends.update(shard for shard, _ in aborted)
+        self.kafka_ends.update(partition for _, partition in aborted)
+
     def compact(self):
         """Keeps each partition's newest record of a key, aggregates, and records without a key."""
         keyed = [s for s in self.stored if s.record.key is not None and not s.is_aggregate]
         newest = {(s.position["partition"], s.record.key): s for s in keyed}
         superseded = {id(s) for s in keyed} - {id(s) for s in newest.values()}
         self.stored = [s for s in self.stored if id(s) not in superseded]
+        self.aborted = 0
 
     def trim(self, shard, offset):
         self.stored = [

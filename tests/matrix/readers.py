@@ -27,7 +27,9 @@ class Reading:
         self.name = f"{stream.name}.{name}"  # of its application, group, job or output
         self.what = f"{stream.name}: reader {name}"
         self.count = len(self.model.rows(reader))
-        self.stored = len(self.model.stored)  # an aggregate counts as one record of lag
+        # An aggregate counts as one record of lag, and so does an aborted record.
+        self.stored = len(self.model.stored) + self.model.aborted
+        self.unfinished = self.model.held.union(self.layout.open)  # shards
         self.reader, self.has_lag = reader, False
 
     def check_lag(self, moment, get, wanted):
@@ -39,7 +41,8 @@ class Reading:
 
 
 def get(r):
-    r.check_lag("as a count", lambda: describe(f"stream describe {r.stream}")["records"], r.stored)
+    count = r.stored + r.model.hidden
+    r.check_lag("as a count", lambda: describe(f"stream describe {r.stream}")["records"], count)
     return cluster.get(f"get {r.stream}")
 
 
@@ -172,7 +175,7 @@ def kinesis_polling(r):
             page = kinesis.get_records(ShardIterator=iterator, Limit=PAGE)
             rows += (from_kinesis(record, shard) for record in page["Records"])
             iterator = page.get("NextShardIterator")
-            if shard in r.layout.open and not page["Records"] and page["MillisBehindLatest"] == 0:
+            if shard in r.unfinished and not page["Records"] and page["MillisBehindLatest"] == 0:
                 break
     return rows
 
@@ -192,7 +195,7 @@ def kinesis_push(r):
         for event in (e["SubscribeToShardEvent"] for e in events):
             rows += (from_kinesis(record, shard) for record in event["Records"])
             is_complete = len(rows) >= wanted or not event["Records"]
-            if shard in r.layout.open and event["MillisBehindLatest"] == 0 and is_complete:
+            if shard in r.unfinished and event["MillisBehindLatest"] == 0 and is_complete:
                 break
         events.close()
     return rows

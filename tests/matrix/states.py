@@ -34,6 +34,40 @@ def write(stream):
     stream.rounds += 1
 
 
+def begin(stream):
+    """Opens a transaction that updates and deletes keys of the last round."""
+    name, layout = "kafka-transaction", stream.layout
+    records = samples.generate(name, table.WRITERS[name].features - {"null_key"}, stream.rounds)
+    records = [r._replace(value=r.value and r.value.replace(b"xx", b"oo")) for r in records]
+    producer, partitions = writers.kafka(stream, records, "zstd", begins=True)
+    shard_of = {layout.partition_of[shard]: shard for shard in layout.open}
+    assert set(partitions) == set(shard_of), "the transaction holds every open shard"
+    stream.transaction = producer, records, layout, [(shard_of[p], p) for p in partitions]
+    stream.model.hidden, stream.model.held = len(records), set(layout.open)
+
+
+def put_hidden(stream):
+    """Another writer's records wait for the transaction, which stays open."""
+    records = samples.generate("put", table.WRITERS["put"].features, stream.rounds)
+    writers.put(stream, records)
+    stream.model.hidden += len(records)
+
+
+def commit(stream):
+    producer, records, layout, _ = stream.transaction
+    producer.commit_transaction(cluster.TIMEOUT_S)
+    stream.model.end_transaction([])
+    stream.model.add("kafka-transaction", table.WRITERS["kafka-transaction"], records)
+    stream.model.locate(cluster.get(f"get {stream.name}"), layout)
+    stream.rounds += 1
+
+
+def abort(stream):
+    producer, *_, positions = stream.transaction
+    producer.abort_transaction(cluster.TIMEOUT_S)
+    stream.model.end_transaction(positions)
+
+
 def compress(stream):
     run(f"stream update {stream.name} --config compression.type=zstd")
 
@@ -80,7 +114,7 @@ def compact(stream, policy="compact"):
     def is_compacted():
         status = describe(f"stream describe {stream.name}")
         copied = status.get("compaction", {}).get("records")  # unknown while the copy is created
-        return status["records"] == copied == len(stream.model.stored)
+        return status["records"] - stream.model.hidden == copied == len(stream.model.stored)
 
     wait_for(f"{stream.name} has {len(stream.model.stored)} compacted records", 60, is_compacted)
     run(f"{update} --min-compaction-lag {NEVER} --max-compaction-lag {NEVER}")

@@ -37,6 +37,7 @@ WRITERS = {
     "transform": Writer(WHOLE),
     "console": Writer(WHOLE, ordered=True),
     "kafka-small": Writer(KAFKA, ordered=True),  # is stored in the native format
+    "kafka-transaction": Writer(KAFKA | words("large_batch"), ordered=True),  # commits
 } | {
     f"kafka-{codec}": Writer(KAFKA | words("large_batch"), ordered=True)
     for codec in source.kafka_codecs()
@@ -108,6 +109,15 @@ STATES = {
     "restored": State("write restore write"),
     "restored-idle": State("write restore", "kafka"),
     "restored-compacted": State("write write compact restore write", "kafka"),
+    "aborted": State("write begin abort write begin abort", "kafka"),
+    "aborted-split": State("write begin split abort write", "keys"),
+    "aborted-compacted": State("write write begin abort compact begin abort", "kafka"),
+    "aborted-tiered": State("write begin merge abort write tier", "keys"),
+    "committed-merged": State("write begin merge commit write", "keys"),
+    "open": State("write begin put_hidden", "kafka"),
+    "open-split": State("write begin put_hidden split", "keys"),
+    "open-compacted": State("write write begin compact", "keys"),
+    "open-tiered": State("write begin merge tier", "keys"),
 }
 
 # What source.py finds in the product, and the entries above that cover it. An entry that begins
@@ -200,8 +210,10 @@ COVERED_BY = {
         "distribution AUTO": "plain",
         "distribution BY_KEYS": "plain",
         "distribution KAFKA": "plain",
+        "entry BEGIN": "open",
         "entry CLOCK": BOOKKEEPING,
         "entry CLOSE": "split merged",
+        "entry END": "aborted committed-merged",
         "entry FENCE": BOOKKEEPING,
         "entry FORGET": BOOKKEEPING,
         "entry ITEMS": HIDDEN,

@@ -137,9 +137,12 @@ def kpl(stream, records):
     put_records(stream, entries)
 
 
-def kafka(stream, records, codec, partition=None):
-    """Without the distribution kafka, the producer selects the partition of the key's shard."""
-    errors, layout = [], stream.layout
+def kafka(stream, records, codec, partition=None, begins=False):
+    """Without the distribution kafka, the producer selects the partition of the key's shard.
+
+    Returns the producer, and the partition of each record.
+    """
+    reports, layout = [], stream.layout
     settings = {
         "compression.type": "none" if codec == "plain" else codec,
         "partitioner": "murmur2_random",
@@ -147,6 +150,8 @@ def kafka(stream, records, codec, partition=None):
         "request.timeout.ms": TIMEOUT_S * 1000,
         "linger.ms": 60_000,  # flush() sends one batch for each partition
     }
+    if begins:
+        settings |= {"transactional.id": stream.name, "transaction.timeout.ms": 900_000}
     producer = Producer(KAFKA | settings)
     wait_for(
         f"{stream.name} has {layout.partitions} partitions",
@@ -154,6 +159,9 @@ def kafka(stream, records, codec, partition=None):
         lambda: len(producer.list_topics(stream.name, TIMEOUT_S).topics[stream.name].partitions)
         == layout.partitions,
     )
+    if begins:
+        producer.init_transactions(TIMEOUT_S)
+        producer.begin_transaction()
     for r in records:
         by_hash = layout.partition_of[layout.shard_of(r.partition_key or b"")]
         chosen = -1 if stream.distribution == "kafka" else by_hash
@@ -162,12 +170,18 @@ def kafka(stream, records, codec, partition=None):
             r.value,
             r.key,
             chosen if partition is None else partition,
-            lambda error, _: errors.append(error and str(error)),
+            lambda error, message: reports.append((error and str(error), message.partition())),
             timestamp=r.timestamp,
             headers=list(r.headers),
         )
     producer.flush(TIMEOUT_S)
-    assert errors == [None] * len(records), errors
+    assert [error for error, _ in reports] == [None] * len(records), reports
+    return producer, [number for _, number in reports]
+
+
+def kafka_transaction(stream, records):
+    producer, _ = kafka(stream, records, "zstd", begins=True)
+    producer.commit_transaction(TIMEOUT_S)
 
 
 def console(stream, records):
@@ -191,4 +205,5 @@ FUNCTIONS = {
     "transform": transform,
     "console": console,
     "kafka-small": functools.partial(kafka, codec="plain"),
+    "kafka-transaction": kafka_transaction,
 } | {f"kafka-{codec}": functools.partial(kafka, codec=codec) for codec in source.kafka_codecs()}

@@ -315,6 +315,36 @@ static void test_a_job_gets_each_absent_offset_once(void **state)
     scene_close(s);
 }
 
+static unsigned idle_calls;
+
+static int count_idle_call(struct worker *w, struct sluice_consumer_shard *s,
+                           const struct sluice_consumer_records *r)
+{
+    (void)w, (void)s;
+    idle_calls += r->gap_end == 0;
+    absent += r->absent;
+    return 0;
+}
+
+/* Without these calls, a producer that only aborts would keep a query's windows open. */
+static void test_a_job_that_gets_only_gaps_is_idle(void **state)
+{
+    (void)state;
+    struct scene *s = scene_open(1, false);
+    struct consumer_host host = {.reports_gaps = true};
+    struct worker *w = start_consumer(
+        s, (struct sluice_consumer_options){.checkpoints = SLUICE_CONSUMER_MANUAL, .idle_ms = 200});
+    w->process = count_idle_call;
+    consumer_set_host(w->consumer, &host);
+    for (uint64_t gaps = 1; idle_calls < 2; gaps++) {
+        assert_true(gaps < 50);
+        append_batch(s->fake, 0, ".");
+        fake_until(s->fake, absent == gaps);
+        fake_run(s->fake, 20);
+    }
+    scene_close(s);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -325,6 +355,7 @@ int main(void)
         cmocka_unit_test(test_a_consumer_checkpoints_after_a_final_gap),
         cmocka_unit_test(test_a_manual_checkpoint_of_the_last_record_passes_the_gap_after_it),
         cmocka_unit_test(test_a_job_gets_each_absent_offset_once),
+        cmocka_unit_test(test_a_job_that_gets_only_gaps_is_idle),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

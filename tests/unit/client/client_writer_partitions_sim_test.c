@@ -3,6 +3,7 @@
  * and is merged. SEEDS=n runs more seeds. */
 #include "client/transform/writer.h"
 #include "tests/unit/client/client_transform_fixture.h"
+#include "tests/unit/server/cluster/server_roll_fixture.h"
 
 enum { OUTPUTS_MAX = 20000, SHARDS_MAX = 64, SHARDS_CHANGED_MAX = 40, ROUNDS = 40 };
 
@@ -273,6 +274,23 @@ STORY(a_partial_write_is_completed_after_its_partitions_were_merged)
     CHECK(are_in_partitions(g, 4 * KEYS, 6 * KEYS, among_3));
 }
 
+STORY(a_partial_write_is_completed_after_a_roll)
+{
+    struct writer_sim *g = open_sim(w);
+    struct lease_holder *h = take_lease(g);
+    write_partly(h, 4 * KEYS);
+    stop_holder(h);
+    for (uint32_t shard = 0, end = 5 * KEYS; end <= 6 * KEYS; end += KEYS) {
+        run_ms(w, 1000);
+        plant_aborted_ranges(w, target, shard, TRANSACTIONS_RANGES_ROLL);
+        shard = await_roll(w, target, shard);
+        h = end == 5 * KEYS ? take_lease(g) : h; /* the second roll finds a running writer */
+        write_all(h, end == 5 * KEYS ? 0 : end - KEYS, end);
+    }
+    check_once(g, 6 * KEYS);
+    CHECK(are_in_partitions(g, 0, 6 * KEYS, among_3));
+}
+
 STORY(an_idle_writer_notices_added_partitions)
 {
     struct writer_sim *g = open_sim(w);
@@ -467,6 +485,7 @@ int main(int argc, char **argv)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_partial_write_is_completed_before_new_partitions_are_used),
         cmocka_unit_test(a_partial_write_is_completed_after_its_partitions_were_merged),
+        cmocka_unit_test(a_partial_write_is_completed_after_a_roll),
         cmocka_unit_test(an_idle_writer_notices_added_partitions),
         cmocka_unit_test(a_paused_producer_notices_added_partitions),
         cmocka_unit_test(an_existing_query_keeps_the_hash_ranges_until_its_next_run),

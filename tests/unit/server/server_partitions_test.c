@@ -212,6 +212,8 @@ static void begin_reshard(struct partition_world *w)
         .kind = CONTROLLER_SCALE, .n_parents = 1, .parents = {shard->shard}};
     if (i + 1 < w->stream->n_open && draw(w, 2) == 0) {
         e.parents[e.n_parents++] = w->stream->open[i + 1]->shard;
+    } else if (w->stream->n_partitions > 0 && draw(w, 4) == 0) {
+        e.kind = CONTROLLER_SHARD_ROLL;
     } else {
         hash_middle(&shard->first, &shard->last, &e.at);
         e.kind = draw(w, 3) == 0 ? CONTROLLER_PARTITION_SPLIT : e.kind;

@@ -12,7 +12,17 @@
 #include "tests/unit/golden.h"
 #include "tests/unit/server/server_machine_fixture.h"
 
-enum quota_golden_entry { INIT, LEVEL, QUOTA, CREATE, CREATE_SECOND, EXCESS, TOMBSTONES };
+enum quota_golden_entry {
+    INIT,
+    LEVEL,
+    QUOTA,
+    CREATE,
+    CREATE_SECOND,
+    EXCESS,
+    TOMBSTONES,
+    ACTIVE,
+    ROLL
+};
 
 static int apply_golden(struct controller_machine **m, enum quota_golden_entry entry)
 {
@@ -59,10 +69,25 @@ static void entries_need_their_level_and_survive_snapshots(void **state)
     controller_machine_free(m);
 }
 
+static void a_shard_rolls_although_the_quota_is_used_up(void **state)
+{
+    (void)state;
+    struct controller_machine *m = controller_machine_new();
+    for (enum quota_golden_entry e = INIT; e <= ROLL; e++) {
+        assert_int_equal(apply_golden(&m, e), e == CREATE_SECOND ? SLUICE_E_CONFLICT : 0);
+    }
+    assert_int_equal(apply_golden(&m, ROLL), SLUICE_E_CONFLICT);
+    struct cluster_map *map = controller_machine_map(m);
+    assert_true(map->streams->n_shards == 2 && map->streams->reshards->n_children == 1);
+    cluster_map_unref(map);
+    controller_machine_free(m);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(entries_need_their_level_and_survive_snapshots),
+        cmocka_unit_test(a_shard_rolls_although_the_quota_is_used_up),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
