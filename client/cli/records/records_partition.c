@@ -61,15 +61,11 @@ static int resolve_position(struct records *g, uint32_t shard, Sluice__Position_
     m.shard = shard;
     m.kind = kind;
     m.offset = offset;
+    m.uncommitted = true; /* offsets that a transaction holds back exist too */
     const struct sluice_call_options o = {.stream = g->cli->words[0], .shard = shard};
     int status = cli_request(g->cli, FRAME_POSITION, &m.base, &o, &reply);
     if (status == CLI_DONE) {
         *out = reply->offset;
-        /* Offsets that a transaction holds back exist too. */
-        if (*out >= reply->end_offset && reply->unstable > 0) {
-            uint64_t end = reply->end_offset + reply->unstable;
-            *out = kind == SLUICE__POSITION__KIND__LATEST ? end : max_u64(*out, offset);
-        }
         cli_free(reply);
     }
     return status;

@@ -89,11 +89,8 @@ static uint64_t fetch_time_scale(struct cli *c)
 static bool count_shard(const Sluice__PositionReply *p, uint64_t max_bytes, bool superseded,
                         struct stream_loss *loss)
 {
-    uint64_t total = p->unstable + p->end_offset - min_u64(p->first_offset, p->end_offset);
+    uint64_t total = p->end_offset - min_u64(p->first_offset, p->end_offset);
     uint64_t expired = superseded ? total : p->offset - min_u64(p->first_offset, p->offset);
-    if (expired < total && p->unstable > 0 && p->offset >= p->end_offset) {
-        loss->partial = true; /* a search by time does not pass an open transaction */
-    }
     bool full = p->stored_bytes > max_bytes;
     uint64_t excess =
         full ? (uint64_t)((double)total * (1 - (double)max_bytes / (double)p->stored_bytes)) : 0;
@@ -108,7 +105,7 @@ static struct stream_loss count_expiring(struct cli *c, const Sluice__StreamInfo
 {
     struct stream_loss loss = {0};
     Sluice__Position m = SLUICE__POSITION__INIT;
-    m.log_only = true;
+    m.log_only = m.uncommitted = true;
     if (next->ms < RETENTION_FOREVER_MS) {
         uint64_t age_ms = next->ms / fetch_time_scale(c), now = env_wall_ms(c->env);
         m.kind = SLUICE__POSITION__KIND__AT_TIME;
@@ -130,7 +127,7 @@ static struct stream_loss count_expiring(struct cli *c, const Sluice__StreamInfo
         cli_free(p);
     }
     free(full);
-    loss.partial = loss.partial || failures > 0;
+    loss.partial = failures > 0;
     return loss;
 }
 

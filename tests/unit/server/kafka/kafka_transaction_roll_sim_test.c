@@ -76,17 +76,16 @@ STORY(kinesis_clients_find_the_child)
 {
     struct test_transactor t = start_producer(w, 1);
     roll_at_the_limit(&t);
-    const char *r = call_ended(w, 0, "ListShards", "{\"StreamName\":\"s\"}")->answer;
+    const char *r = call(w, 200, "ListShards", "{\"StreamName\":\"s\"}");
     CHECK(strstr(r, "\"ParentShardId\":\"shardId-000000000000\"") != NULL);
     CHECK(strstr(r, "EndingSequenceNumber") != NULL && strstr(r, "Adjacent") == NULL);
     char iterator[1024], body[1100];
-    r = call_ended(w, 0, "GetShardIterator",
-                   "{\"StreamName\":\"s\",\"ShardId\":\"shardId-000000000000\","
-                   "\"ShardIteratorType\":\"TRIM_HORIZON\"}")
-            ->answer;
+    r = call(w, 200, "GetShardIterator",
+             "{\"StreamName\":\"s\",\"ShardId\":\"shardId-000000000000\","
+             "\"ShardIteratorType\":\"TRIM_HORIZON\"}");
     member(r, "ShardIterator", iterator);
     snprintf(body, sizeof body, "{\"ShardIterator\":\"%s\"}", iterator);
-    r = strstr(call_ended(w, 0, "GetRecords", body)->answer, "\"ChildShards\"");
+    r = strstr(call(w, 200, "GetRecords", body), "\"ChildShards\"");
     CHECK(r != NULL && strstr(r, "\"ShardId\":\"shardId-000000000001\"") != NULL);
     CHECK(strstr(r, "\"ParentShards\":[\"shardId-000000000000\"]") != NULL);
 }
