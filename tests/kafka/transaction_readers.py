@@ -26,10 +26,10 @@ class Function(mock_http.Handler):
         self.respond(200, {"state": {}})
 
 
-def sluice(words, *args):
+def sluice(words, *args, status=0):
     command = [SLUICE, *words.split(), *args]
     done = subprocess.run(command, text=True, capture_output=True, timeout=TIMEOUT_S, check=False)
-    assert done.returncode == 0, (words, done.stderr)
+    assert done.returncode == status, (words, done.stderr)
     return done
 
 
@@ -101,11 +101,21 @@ def previous_keys():
     create("keyed")
     producer = begin("keyed")
     send(producer, "keyed", 1)
-    [row] = describe("stream encrypt keyed --status")
-    equal("the key of a hidden record is unknown", row["needs_previous_key"], None)
+    report = sluice("stream encrypt keyed --status", status=1).stdout
+    check("the key of a hidden record is unknown", "unknown: an open transaction" in report, report)
     producer.abort_transaction(TIMEOUT_S)
     [row] = describe("stream encrypt keyed --status")
     equal("that of an aborted record is known", row["needs_previous_key"], False)
+
+
+def trims():
+    create("trimmed")
+    producer = begin("trimmed")
+    send(producer, "trimmed", 1)
+    send(plain, "trimmed", 2)
+    sluice("stream trim trimmed --all")
+    producer.commit_transaction(TIMEOUT_S)
+    equal("a trim deletes hidden records too", numbers("get trimmed"), [])
 
 
 def no_row_is_late():
@@ -216,4 +226,4 @@ def rebuild():
     sluice("query delete edited")
 
 
-run("readers", bounded_reads, previous_keys, no_row_is_late, function_windows, long_gap, rebuild)
+run("readers", bounded_reads, previous_keys, trims, no_row_is_late, function_windows, long_gap, rebuild)

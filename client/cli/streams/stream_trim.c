@@ -31,6 +31,7 @@ static bool parse_trim_options(struct cli *c, struct trim_options *o)
         return false;
     }
     o->to.log_only = true; /* resolve_compacted() queries the compacted copy */
+    o->to.uncommitted = true;
     o->to.kind = before != NULL ? SLUICE__POSITION__KIND__AT_TIME : SLUICE__POSITION__KIND__LATEST;
     return (before == NULL || cli_time_is_past(c, "before", o->to.time_ms)) &&
            cli_number(c, "shard", ALL_SHARDS, 0, UINT32_MAX, &o->shard) &&

@@ -117,6 +117,7 @@ STORY(a_native_producer_keeps_its_order_while_the_leader_dies_in_a_roll)
     const struct sluice_client_options o = {.endpoints = "n1:4570,n2:4570,n3:4570"};
     CHECK(sluice_client_open(w->env, &o, &c) == 0 && sluice_producer_open(c, "s", NULL, &p) == 0);
     uint32_t sent = 0, found = 0;
+    run_ms(w, 500);
     put_number(p, sent++);
     run_ms(w, 500);
     plant_aborted_ranges(w, "s", 0, TRANSACTIONS_RANGES_ROLL - 1);
