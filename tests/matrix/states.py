@@ -59,7 +59,6 @@ def commit(stream):
     stream.model.end_transaction([])
     stream.model.add("kafka-transaction", table.WRITERS["kafka-transaction"], records)
     stream.model.locate(cluster.get(f"get {stream.name}"), layout)
-    stream.rounds += 1
 
 
 def abort(stream):
