@@ -59,8 +59,9 @@ static bool find_log_start(struct cli *c, const Sluice__StreamInfo *s, uint32_t 
 /* Returns true if a shard has a batch of another settings version. Fills `err` on failure. */
 static bool has_outdated_batch(struct cli *c, const Sluice__StreamInfo *s, char err[ERR_MAX])
 {
+    /* Only one batch, because a gap of several has the settings version of the last. */
     struct sluice_fetch_options o = {
-        .from_horizon = true, .max_records = 1, .accepts = BATCH_ACCEPTS_SPARSE};
+        .from_horizon = true, .max_bytes = 1, .max_records = 1, .accepts = BATCH_ACCEPTS_SPARSE};
     for (size_t i = 0; i < s->n_shards; i++) {
         if (s->topic != NULL && !find_log_start(c, s, s->shards[i]->shard, &o.offset, err)) {
             return true;

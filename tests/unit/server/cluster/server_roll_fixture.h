@@ -23,7 +23,7 @@ static inline void plant_aborted_ranges(struct world *w, const char *stream, uin
         t->ranges = xcalloc(n, sizeof *t->ranges);
         t->n_ranges = t->ranges_capacity = n;
         for (size_t i = 0; i < n; i++) {
-            t->ranges[i] = (struct aborted_range){.producer = {0, (uint8_t)(i >> 8), (uint8_t)i},
+            t->ranges[i] = (struct aborted_range){.producer = {1, (uint8_t)(i >> 8), (uint8_t)i},
                                                   .to = s->state.next};
         }
     }
