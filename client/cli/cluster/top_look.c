@@ -89,6 +89,7 @@ static void take_stream(struct cli *c, const char *name, struct top_look *out, s
         Sluice__Position p = SLUICE__POSITION__INIT;
         p.shard = info->shard;
         p.kind = SLUICE__POSITION__KIND__LATEST;
+        p.uncommitted = true;
         const struct sluice_call_options o = {.stream = name, .shard = info->shard, .timeout_ms = 1000};
         each[i] = (struct ask){.all = &all, .shard = shard};
         all.waiting += sluice_call(c->client, FRAME_POSITION, &p.base, &o, position_known, &each[i]) == 0;

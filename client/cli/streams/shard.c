@@ -28,13 +28,15 @@ static int list(struct cli *c)
             len += (size_t)snprintf(replicas + len, sizeof replicas - len, "%s%u", j > 0 ? "," : "", s->replicas[j]);
         }
         bool known = s->end_offset != CLI_NO_OFFSET;
+        uint64_t next = s->end_offset + s->unstable;
         bool has_first = known && s->absent != CLI_NO_OFFSET; /* or compacted records may precede */
         json_t *first = has_first ? json_integer((json_int_t)s->first_offset) : json_null();
         json_t *leader = s->leader != 0 ? json_integer(s->leader) : json_null();
         json_array_append_new(all, json_pack("{s:I, s:o, s:o, s:b, s:o, s:s, s:s, s:o, s:o, s:o, s:o}", "shard", (json_int_t)s->shard, "leader", leader, "replicas",
                                              cli_ids(s->replicas, s->n_replicas), "open", s->open, "parents", cli_ids(s->parents, s->n_parents), "start_hash",
                                              start, "end_hash", end, "first", first, "next",
-                                             known ? json_integer((json_int_t)s->end_offset) : json_null(), "damage",
+                                             known ? json_integer((json_int_t)next) : json_null(),
+                                             "damage",
                                              s->damage == 0 ? json_null() : json_string(s->damage == 1 ? "repairing" : "all copies"), "bytes_behind",
                                              known ? json_integer((json_int_t)s->bytes_behind) : json_null()));
         if (reply->stream->partitions > 0) {
@@ -57,7 +59,7 @@ static int list(struct cli *c)
             cli_table_cell(&t, "?");
         }
         if (known) {
-            cli_table_cell(&t, "%llu", (unsigned long long)s->end_offset);
+            cli_table_cell(&t, "%llu", (unsigned long long)next);
         } else {
             cli_table_cell(&t, "?");
         }

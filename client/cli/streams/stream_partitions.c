@@ -57,7 +57,7 @@ int stream_partitions_print(struct cli *c, const char *stream)
         cli_table_cell(&t, "%s", s->open ? "open" : "closed");
         bool has_first = s->absent != CLI_NO_OFFSET; /* otherwise compacted records may precede */
         add_offset(&t, row, "first", s, has_first ? s->first_offset : CLI_NO_OFFSET);
-        add_offset(&t, row, "next", s, s->end_offset);
+        add_offset(&t, row, "next", s, s->end_offset + s->unstable);
         json_array_append_new(all, row);
     }
     cli_free(reply);
