@@ -145,6 +145,36 @@ static int run_list(struct cli *c)
 
 /* ---- one group ---- */
 
+static json_t *transactions_json(const Sluice__KafkaGroupInfo *g)
+{
+    json_t *all = json_array();
+    for (size_t i = 0; i < g->n_transactions; i++) {
+        const Sluice__OpenTransaction *x = g->transactions[i];
+        json_array_append_new(all,
+                              json_pack("{s:o, s:I}", "id", json_utf8_or_ascii(x->transactional_id),
+                                        "began_ms", (json_int_t)x->began_ms));
+    }
+    return all;
+}
+
+/* Prints the open transactions, whose pending offsets make the group's consumers wait. */
+static void print_transactions(const Sluice__KafkaGroupInfo *g)
+{
+    static const char *const titles[] = {"OPEN TRANSACTION", "SINCE"};
+    if (g->n_transactions == 0) {
+        return;
+    }
+    struct cli_table t = cli_table_begin(titles, ARRAY_LEN(titles));
+    for (size_t i = 0; i < g->n_transactions; i++) {
+        char began[32];
+        cli_time_text(g->transactions[i]->began_ms, began);
+        cli_table_cell(&t, "%s", g->transactions[i]->transactional_id);
+        cli_table_cell(&t, "%s", began);
+    }
+    putchar('\n');
+    cli_table_print(&t, stdout);
+}
+
 static int print_group_json(const Sluice__KafkaGroupInfo *g)
 {
     json_t *members = json_array();
@@ -162,6 +192,7 @@ static int print_group_json(const Sluice__KafkaGroupInfo *g)
                                            json_utf8_or_ascii(g->assignor), "generation",
                                            g->generation, "coordinator", (json_int_t)g->coordinator,
                                            "members", members));
+    json_object_set_new(json, "transactions", transactions_json(g));
     cli_print_json(json);
     return CLI_DONE;
 }
@@ -177,6 +208,7 @@ static int print_group(struct cli *c, const Sluice__KafkaGroupInfo *g)
     cli_table_print(&t, stdout);
     printf("\n%s protocol, generation %d, coordinated by node %u\n", g->type, g->generation,
            g->coordinator);
+    print_transactions(g);
     if (g->n_members == 0) {
         return CLI_DONE;
     }

@@ -52,8 +52,9 @@ static json_t *description_json(const Sluice__KafkaTransactionInfo *t)
         if (p->stream[0] == '\0') {
             json_array_append_new(groups, json_utf8_or_ascii(p->group));
         } else {
-            json_array_append_new(shards, json_pack("{s:s, s:I}", "stream", p->stream, "partition",
-                                                    (json_int_t)p->partition));
+            json_array_append_new(shards, json_pack("{s:s, s:I, s:I}", "stream", p->stream,
+                                                    "partition", (json_int_t)p->partition, "shard",
+                                                    (json_int_t)p->shard));
         }
     }
     json_object_update_new(json, json_pack("{s:o, s:o}", "partitions", shards, "groups", groups));
@@ -79,7 +80,7 @@ static void print_description(struct cli *c, const Sluice__KafkaTransactionInfo 
             cli_table_cell(&table, "group");
         } else {
             cli_table_cell(&table, "%s", p->stream);
-            cli_table_cell(&table, "stream, partition %u", p->partition);
+            cli_table_cell(&table, "stream, partition %u, shard %u", p->partition, p->shard);
         }
     }
     putchar('\n');
