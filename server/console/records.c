@@ -52,6 +52,7 @@ struct shard_scan {
     uint64_t offset, until; /* next offset to read; exclusive end offset of the scan */
     /* offset at which the scan began; the shard's first and end offsets, once known */
     uint64_t from, first, end;
+    uint64_t unstable;        /* offsets from `end` on that an open transaction hides */
     uint64_t compacted_first; /* where its compacted records begin; UINT64_MAX if it has none */
     /* timestamps of the first and last scanned record; 0 if there was none */
     uint64_t from_ms, to_ms;
@@ -250,6 +251,9 @@ static void send_records(struct record_scan *l)
                               (json_int_t)s->offset, "from", (json_int_t)s->from, "from_ms",
                               (json_int_t)s->from_ms, "to_ms", (json_int_t)s->to_ms, "first",
                               (json_int_t)s->first, "end", (json_int_t)s->end, "closed", s->closed);
+        if (s->unstable > 0) {
+            json_object_set_new(o, "unstable", json_integer((json_int_t)s->unstable));
+        }
         if (s->until <= INT64_MAX) {
             json_object_set_new(o, "until", json_integer((json_int_t)s->until));
         }
@@ -285,6 +289,7 @@ static void on_fetched(struct sluice_fetched *f, void *user)
         s->begun = true;
         s->first = min_u64(f->first_offset, s->compacted_first);
         s->end = f->end_offset;
+        s->unstable = f->unstable;
         traffic_charge(traffic_of(l->call->console->lane, &l->call->caller), QUOTA_BYTES_OUT,
                        f->len);
         read_batches(s, f);
@@ -346,6 +351,7 @@ static void on_position(const struct sluice_result *r, void *user)
                     : newest                               ? 0
                                                            : m->offset;
         s->end = m->end_offset;
+        s->unstable = m->unstable;
     }
     if (l->n_pending == 0 && l->call->http != NULL) {
         if (l->code != 0) {
@@ -559,6 +565,7 @@ static bool validate_shards(const json_t *wanted, char err[ERR_MAX])
                                                     {"to_ms", CONSOLE_ANY, 0, 0},
                                                     {"first", CONSOLE_ANY, 0, 0},
                                                     {"end", CONSOLE_ANY, 0, 0},
+                                                    {"unstable", CONSOLE_ANY, 0, 0},
                                                     {"closed", CONSOLE_ANY, 0, 0}};
     for (size_t i = 0; i < json_array_size(wanted); i++) {
         const json_t *w = json_array_get(wanted, i);

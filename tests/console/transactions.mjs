@@ -15,10 +15,20 @@ async function inspect(name) {
     await page.screenshot({ path: `${env.CONSOLE_SCREENSHOTS}/${name}.png`, fullPage: true });
 }
 
+await step("warnings of loss count hidden records", async () => {
+  for (const cleanup of ["delete", "compact"]) {
+    execFileSync(env.SLUICE, ["stream", "update", "orders", "--cleanup", cleanup]);
+    await go(page, "#/streams/orders?tab=settings");
+    const [question] = await Promise.all([page.waitForEvent("dialog"), click(/^Delete/)]);
+    must(question.message().includes("orders with 3 records"), question.message());
+  }
+  execFileSync(env.SLUICE, ["stream", "update", "orders", "--cleanup", "delete"]);
+});
+
 await step("the list leads to the participants", async () => {
   await page.getByRole("link", { name: "Transactions" }).click();
   await page.getByRole("link", { name: env.MARKUP, exact: true }).click();
-  for (const text of ["stream, partition 1", "Ongoing", "billing"]) await see(page, text);
+  for (const text of ["stream, partition 1, shard 1", "Ongoing", "billing"]) await see(page, text);
   await inspect("transaction");
 });
 

@@ -8,8 +8,8 @@ must "Node.js is installed" node_ready
 must "the clients are installed" kafka_python_ready
 must "a node starts" kafka_up --nodes 1
 
-export MARKUP='<img src=x>/?#%&"'
-must "a stream" exits 0 "$sluice" stream create orders --shards 2
+export SLUICE=$sluice MARKUP='<img src=x>/?#%&"'
+must "a stream" exits 0 "$sluice" stream create orders --shards 2 --distribution kafka
 must "a transaction" exits 0 "$python" "$kafka_tests/open_transaction.py" "$MARKUP" orders billing
 must "a later record" "$sluice" put orders <<<later
 check "the pages" env CONSOLE_MODULES="$COMPAT_MODULES" CONSOLE_CHROMIUM="$chromium" \

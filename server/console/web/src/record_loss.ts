@@ -31,27 +31,29 @@ async function countLive(s: StreamInfo, position: object): Promise<number> {
   let total = 0;
   for (const { shard } of s.shards) {
     const query = { stream: s.name, shard, accepts: ACCEPTS_SPARSE, ...position };
-    const p = await call<Reply>("position", query);
+    const p = await call<Reply>("position", { ...query, uncommitted: true });
     total += p.end_offset - p.offset - p.absent;
   }
   return total;
 }
 
+/** Like countRecords, with requests for each shard, which also count hidden records. */
+async function countByShard(s: StreamInfo, beforeMs?: number): Promise<[number, number]> {
+  const all = await countLive(s, { kind: "TRIM_HORIZON" });
+  const kept = beforeMs ? await countLive(s, { kind: "AT_TIME", time_ms: beforeMs }) : all;
+  return [all, Math.max(all - kept, 0)];
+}
+
 /** Counts all records, and those that arrived before `beforeMs`. */
 async function countRecords(s: StreamInfo, beforeMs?: number): Promise<[number, number]> {
-  if (s.topic?.cleanup.includes("COMPACT")) {
-    const all = await countLive(s, { kind: "TRIM_HORIZON" });
-    const kept = beforeMs ? await countLive(s, { kind: "AT_TIME", time_ms: beforeMs }) : all;
-    return [all, Math.max(all - kept, 0)];
-  }
+  type Reply = { shards: { first: number; from: number; end: number; unstable?: number }[] };
+  if (s.topic?.cleanup.includes("COMPACT")) return countByShard(s, beforeMs);
   const position = beforeMs === undefined ? { from: "next" } : { from: "time", time_ms: beforeMs };
   let [total, older] = [0, 0];
   for (let i = 0; i < s.shards.length; i += SHARDS_PER_REQUEST) {
     const shards = s.shards.slice(i, i + SHARDS_PER_REQUEST).map((x) => x.shard);
-    const reply = await call<{ shards: { first: number; from: number; end: number }[] }>(
-      "records",
-      { stream: s.name, shards, limit: 1, ...position },
-    );
+    const reply = await call<Reply>("records", { stream: s.name, shards, limit: 1, ...position });
+    if (reply.shards.some((x) => x.unstable)) return countByShard(s, beforeMs);
     for (const x of reply.shards) {
       total += x.end - x.first;
       older += Math.max(x.from - x.first, 0);

@@ -15,6 +15,7 @@ const ROWS_MAX = 100;
 interface Participant {
   stream: string;
   partition: number;
+  shard: number;
   group: string;
 }
 interface Transaction {
@@ -49,7 +50,10 @@ const participantColumns: Column<Participant>[] = [
     name: "Name",
     cell: (p) => (p.stream ? link("#/streams/", p.stream) : link("#/applications?group=", p.group)),
   },
-  { name: "Kind", cell: (p) => (p.stream ? `stream, partition ${p.partition}` : "Kafka group") },
+  {
+    name: "Kind",
+    cell: (p) => (p.stream ? `stream, partition ${p.partition}, shard ${p.shard}` : "Kafka group"),
+  },
 ];
 
 /** The serial protects a later transaction that begins while the dialog is open. */
