@@ -7,6 +7,17 @@
 enum { LOG_PERIOD_MS = 10000 };
 
 #define NEEDS_UPGRADE "transactions need feature level 15: finish the cluster's upgrade"
+#define INVALID_ID "a transactional id must have 1 to 400 bytes"
+
+/* Logs the refusal, because librdkafka retries it and then reports only a timeout. */
+static int16_t refuse_invalid_id(struct kafka_call *call, const char *id)
+{
+    struct lane *l = call->lane;
+    if (log_limit_ok(&l->limit_refused, env_now_ms(l->env), 1, LOG_PERIOD_MS)) {
+        log_warn(&l->log, INVALID_ID, "peer=%s bytes=%zu", call->connection->peer, strlen(id));
+    }
+    return KAFKA_E_INVALID_REQUEST;
+}
 
 /* A starting producer gets the error of older nodes, at which all clients stop. A producer that has
  * started must retry, because only this node's map can be outdated. */
@@ -33,8 +44,8 @@ int16_t kafka_transaction_check_access(struct kafka_call *call, enum kafka_group
                                        const char *id, const char **message)
 {
     if (!transactional_id_is_valid(id, strlen(id))) {
-        *message = "a transactional id must have 1 to 400 bytes";
-        return KAFKA_E_INVALID_REQUEST;
+        *message = INVALID_ID;
+        return refuse_invalid_id(call, id);
     }
     const struct rights rights = lane_rights(call->lane);
     struct rights_asked asked;
