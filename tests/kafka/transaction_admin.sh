@@ -27,6 +27,10 @@ check "an empty list" json_is 0 '. == []' transaction list
 check "an empty id is refused" exits 2 "$sluice" transaction abort ''
 check "and a long one" exits 1 "$sluice" transaction describe "$(printf '%0401d' 0)"
 check "with the limit" says '1 to 400 bytes'
+"$python" "$kafka_tests/open_transaction.py" "$(printf '%0401d' 0)" orders &
+check "nodes log it, because librdkafka retries silently" until_ok 20 \
+    grep -rqI --exclude-dir=data 'transactional id must have 1 to 400 bytes.* bytes=401' "$dir"
+kill $! 2>/dev/null || true
 check "an unknown id cannot be forced" exits 1 "$sluice" transaction abort nobody --force
 check "which is explained" says 'transactional id does not exist'
 
@@ -36,15 +40,25 @@ check "is delayed" [ -z "$("$sluice" get orders)" ]
 check "the list" json_is 0 "map([.id, .state, .user]) == [[\$odd, \"Ongoing\", \"admin\"]]" \
     transaction list
 check "the participants" json_is 0 \
-    '.groups == ["g"] and ([.partitions[].partition] | sort) == [0, 1]' transaction describe "$odd"
+    '.groups == ["g"] and [.partitions[] | [.partition, .shard]] == [[0, 0], [1, 1]]' \
+    transaction describe "$odd"
 check "as text" exits 0 "$sluice" transaction describe "$odd"
-check "with the stream" says '^orders +stream, partition 1'
+check "with the stream" says '^orders +stream, partition 1, shard 1'
 check "and no control character" is_printable
 check "the stream names it" json_is 0 \
     "[.delays[].transaction] == [\$odd, \$odd] and ([.delays[].records] | add) == 3" \
     stream describe orders
 check "as text" exits 0 "$sluice" stream describe orders
 check "with the shard" says '^delayed +[12] records? in shard 1 since .* a"b.*<é>$'
+check "and no control character" is_printable
+check "shards count hidden records" json_is 0 'map(.next) | add == 3' shard list orders
+check "as text" exits 0 "$sluice" shard list orders
+check "in NEXT" says '^0 +open +[0-9] +[0-9,]+ +0 +[12] '
+check "and so do partitions" json_is 0 'map(.next) | add == 3' stream describe orders --partitions
+check "and top" json_is 0 '[.streams[].records] | add == 3' top --count 1
+check "the group names it" json_is 0 "[.transactions[].id] == [\$odd]" group describe g
+check "as text" exits 0 "$sluice" group describe g
+check "with its start" says '^a"b.*<é> +20[0-9-]+T'
 check "and no control character" is_printable
 check "the gauge of records" until_prints 10 3 sum_of transaction_delayed_records
 
@@ -82,6 +96,7 @@ check "--force prefers a coordinator" json_is 0 '.forced == false' transaction a
 check "readers continue" until_prints 10 later "$sluice" get orders
 check "one abort counts as forced" until_prints 10 1 sum_of transactions_forced_total
 check "nothing is delayed" until_ok 10 json_is 0 '.delays == []' stream describe orders
+check "or pending" until_ok 10 json_is 0 '.transactions == []' group describe g
 check "no offset is committed" json_is 0 'all(.offset == null)' group lag g
 
 must "the coordinator returns" "$cluster" start "$victim" --dir "$dir"
