@@ -1,4 +1,4 @@
-"""W11: runs transaction_clients.py on two streams that are being resharded, and checks them."""
+"""W11: runs transaction_clients.py on two streams that are being split, and checks them."""
 
 import itertools
 import random
@@ -17,6 +17,7 @@ READERS = ['kafka-0', 'kinesis-0']
 LATE_READERS = ['kafka-1', 'kinesis-1']  # they start after the last fault
 MARKER = 'mark-0'
 RESHARD_S = (4, 12)
+SPLITS_MAX = 20
 
 
 class Transactions:
@@ -55,10 +56,15 @@ class Transactions:
                 self._processes[client] = subprocess.Popen(words, stdout=out, stderr=log)
 
     def _reshard(self) -> None:
-        while not self._stopping.wait(self._rng.uniform(*RESHARD_S)):
-            stream, shards = self._rng.choice(STREAMS), PARTITIONS + self._rng.randrange(2)
+        """Splits shards that are written to."""
+        for stream in self._rng.choices(STREAMS, k=SPLITS_MAX):
+            if self._stopping.wait(self._rng.uniform(*RESHARD_S)):
+                return
+            shards = self.cluster.ask('shard', 'list', stream) or []
+            written = [s['shard'] for s in shards if s['open'] and s['partition'] < PARTITIONS]
             try:
-                self.cluster.sluice('stream', 'update', stream, '--shards', shards, timeout=10)
+                if written:
+                    self.cluster.sluice('shard', 'split', stream, self._rng.choice(written))
             except (HarnessError, subprocess.TimeoutExpired) as error:
                 self.cluster.log(f'{stream}: {error}')
 
