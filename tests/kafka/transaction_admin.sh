@@ -72,8 +72,11 @@ must "another transaction" abandon lost payments g
 must "a later record" "$sluice" put payments <<<later
 victim=$("$sluice" -o json transaction describe lost | jq .coordinator)
 must "its coordinator is killed" "$cluster" kill "$victim" --dir "$dir"
-check "the list has the others" until_ok 20 json_is 1 "map(.id) == [\$odd]" transaction list
-check "and a warning" says 'incomplete, because 1 of the coordinators'
+lists_others() { # while the controller has no leader, absent coordinators count too
+    json_is 1 "map(.id) == [\$odd]" transaction list &&
+        says 'incomplete, because 1 of the coordinators'
+}
+check "the list has the others, and a warning" until_ok 20 lists_others
 check "a description fails" exits 1 "$sluice" transaction describe lost
 check "with the reason" says 'coordinator is unavailable'
 check "a plain abort has an unknown outcome" exits 3 "$sluice" transaction abort lost

@@ -74,6 +74,18 @@ STORY(a_forced_abort_ends_only_its_transaction)
     CHECK(txn_counts_to(kept.c, 0, 1) && txn_read_committed(kept.c, 0).end == 2);
 }
 
+STORY(a_list_from_an_outdated_map_is_incomplete)
+{
+    kafka_world_open(w, 3);
+    create_shards(w, 0, "s", 2, 3);
+    run_ms(w, 1000);
+    cut_off(w, 2, true);
+    run_ms(w, 3000);
+    begin_transaction(w, "new");
+    const Sluice__KafkaTransactions list = SLUICE__KAFKA_TRANSACTIONS__INIT;
+    CHECK(call_native(dial(w, 2), FRAME_KAFKA_TRANSACTIONS, &list)->unavailable > 0);
+}
+
 STORY(a_forced_abort_waits_for_an_election)
 {
     struct test_transactor t = open_cluster(w);
@@ -206,6 +218,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_forced_abort_ends_only_its_transaction),
+        cmocka_unit_test(a_list_from_an_outdated_map_is_incomplete),
         cmocka_unit_test(a_forced_abort_waits_for_an_election),
         cmocka_unit_test(a_forced_abort_counts_the_shards_that_it_misses),
         cmocka_unit_test(a_node_stops_during_forced_aborts),
