@@ -8,6 +8,9 @@ With librdkafka, whose producers use acks=all and linger for 5 ms:
 - peak: one producer for each codec writes to 12 partitions, and one group reads.
 - latency: the same at half of the highest peak that Kafka has reached so far. It is measured from
   the time at which a record was due until the consumer has it.
+- transactions/N: N producers commit transactions with one event for each of 3 of 12 partitions.
+  Kafka responds to a commit before it has written the markers. If it therefore refuses the next
+  transaction, librdkafka waits for 20 ms, so also compare the commits per CPU second.
 
 With `sluice bench` and 12 shards, each against the baseline in parentheses:
 
@@ -47,7 +50,7 @@ class Cluster:
 
     def run(self, *command: str | Path) -> str:
         return subprocess.check_output(
-            command, env=self.env, text=True, timeout=args.latency + 120
+            command, env=self.env, text=True, timeout=args.latency + 10 * args.seconds + 120
         )
 
     def run_librdkafka(self, words: str) -> Result:
@@ -187,12 +190,24 @@ def measure_latency(cluster: Cluster, rate: int) -> None:
     report("latency", cluster is kafka, result)
 
 
+def measure_transactions(cluster: Cluster, producers: int) -> None:
+    name = f"transactions/{producers}"
+    # Few requests are in flight, so Java's compiler needs longer warm-up rounds.
+    seconds = args.seconds * (10 if number <= 0 and producers > 1 else 1)
+    if is_wanted(name):
+        with cluster.topic(12) as topic:
+            words = f"put {topic} --transactional {producers} --seconds {seconds}"
+            report(name, cluster is kafka, cluster.run_librdkafka(words))
+
+
 def compare_with_kafka(clusters: list[Cluster]) -> None:
     for codec in CODECS:
         for partitions, cluster in itertools.product((1, 12, 100), clusters):
             measure_puts(cluster, codec, partitions)
         for cluster in clusters if is_wanted(f"groups/{codec}") else []:
             measure_groups(cluster, f"groups/{codec}", codec, 5)
+    for producers, cluster in itertools.product((1, 16), clusters):
+        measure_transactions(cluster, producers)
     if is_wanted("latency"):
         peaks.append(measure_groups(kafka, "peak", ",".join(CODECS), 1))
         for cluster in clusters:

@@ -29,6 +29,12 @@ LATENCY: dict[str, Metric] = {
     "p50 (ms)": lambda r: r["p50_ms"],
     "p99 (ms)": lambda r: r["p99_ms"],
 }
+TRANSACTIONS: dict[str, Metric] = {
+    "commits/s": lambda r: r["records"] / r["seconds"],
+    "commits per server CPU second": lambda r: r["records"] / server_seconds(r),
+    "p50 (ms)": LATENCY["p50 (ms)"],
+    "p99 (ms)": LATENCY["p99 (ms)"],
+}
 
 
 def server_seconds(result: Result) -> float:
@@ -89,8 +95,9 @@ complete = [
 ]
 rows = [name for kind in TITLES for name in complete if name.split("/")[0] == kind]
 
-print("| Workload |", *(f"1,000 {unit} | Baseline | Ratio |" for unit in THROUGHPUT))
-print("|---|" + "--:|" * 6)
+if rows:
+    print("| Workload |", *(f"1,000 {unit} | Baseline | Ratio |" for unit in THROUGHPUT))
+    print("|---|" + "--:|" * 6)
 for row in rows:
     print(
         f"| {format_title(row)} |",
@@ -100,6 +107,11 @@ if "latency" in complete:
     print("\n| End to end | Sluice | Kafka | Ratio |\n|---|--:|--:|--:|")
     for label, percentile in LATENCY.items():
         print(f"| {label} | {format_cells('latency', percentile)} |")
+if transactions := [name for name in complete if name.startswith("transactions/")]:
+    print("\n| Transactions | Producers | Sluice | Kafka | Ratio |\n|---|--:|--:|--:|--:|")
+    for label, metric in TRANSACTIONS.items():
+        for name in transactions:
+            print(f"| {label} | {name.split('/')[1]} | {format_cells(name, metric)} |")
 if args.chart:
     draw_chart(
         [row for row in rows if not row.startswith(("native", "kinesis"))], args.chart

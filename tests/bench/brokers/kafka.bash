@@ -72,6 +72,7 @@ socket.receive.buffer.bytes=-1
 socket.send.buffer.bytes=-1
 replica.socket.receive.buffer.bytes=-1
 offsets.topic.num.partitions=1
+transaction.state.log.num.partitions=16
 group.initial.rebalance.delay.ms=0
 $tls
 END

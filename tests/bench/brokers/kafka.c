@@ -53,7 +53,7 @@ rd_kafka_t *dial(struct load *l, rd_kafka_type_t type, const char *const *settin
              l->ports[1], l->ports[2]);
     rd_kafka_conf_t *conf = rd_kafka_conf_new();
     rd_kafka_conf_set_opaque(conf, l);
-    if (type == RD_KAFKA_PRODUCER) {
+    if (type == RD_KAFKA_PRODUCER && l->transactional == 0) {
         rd_kafka_conf_set_dr_msg_cb(conf, delivered);
     }
     rd_kafka_conf_res_t result =
@@ -211,6 +211,8 @@ int main(int argc, char **argv)
     const char *const none = NULL;
     if (!strcmp(l.verb, "create")) {
         create_topic(&l, dial(&l, RD_KAFKA_PRODUCER, &none));
+    } else if (!strcmp(l.verb, "put") && l.transactional > 0) {
+        run_transactions(&l);
     } else if (!strcmp(l.verb, "put")) {
         put(&l);
     } else if (!strcmp(l.verb, "read")) {

@@ -18,4 +18,8 @@ void catch_up(struct load *l);
  * is passed to load_end() when every group has received it. */
 void start_groups(struct load *l);
 
+/* Runs l->transactional producers, and prints the result. Each transaction writes one event to each
+ * of three partitions. */
+void run_transactions(struct load *l);
+
 #endif

@@ -67,13 +67,22 @@ static void add_setting(struct load *l, char *text)
 }
 
 static const struct option options[] = {
-    {"ports", required_argument, NULL, 'p'},   {"stream", required_argument, NULL, 's'},
-    {"streams", required_argument, NULL, 'n'}, {"synced", no_argument, NULL, 'y'},
-    {"size", required_argument, NULL, 'b'},    {"seconds", required_argument, NULL, 't'},
-    {"depth", required_argument, NULL, 'd'},   {"records", required_argument, NULL, 'r'},
-    {"rate", required_argument, NULL, 'a'},    {"pids", required_argument, NULL, 'i'},
-    {"codecs", required_argument, NULL, 'c'},  {"groups", required_argument, NULL, 'g'},
-    {"set", required_argument, NULL, 'x'},     {NULL, 0, NULL, 0}};
+    {"ports", required_argument, NULL, 'p'},
+    {"stream", required_argument, NULL, 's'},
+    {"streams", required_argument, NULL, 'n'},
+    {"synced", no_argument, NULL, 'y'},
+    {"size", required_argument, NULL, 'b'},
+    {"seconds", required_argument, NULL, 't'},
+    {"depth", required_argument, NULL, 'd'},
+    {"records", required_argument, NULL, 'r'},
+    {"rate", required_argument, NULL, 'a'},
+    {"pids", required_argument, NULL, 'i'},
+    {"codecs", required_argument, NULL, 'c'},
+    {"groups", required_argument, NULL, 'g'},
+    {"set", required_argument, NULL, 'x'},
+    {"transactional", required_argument, NULL, 'T'},
+    {NULL, 0, NULL, 0},
+};
 
 static void parse_options(struct load *l, int argc, char **argv)
 {
@@ -91,6 +100,9 @@ static void parse_options(struct load *l, int argc, char **argv)
             break;
         case 'g':
             l->groups = (unsigned)parse_number(optarg, LOAD_GROUPS_MAX);
+            break;
+        case 'T':
+            l->transactional = (unsigned)parse_number(optarg, LOAD_PUBLISHERS_MAX);
             break;
         case 'x':
             add_setting(l, optarg);
@@ -268,7 +280,7 @@ void load_put(struct load *l, void *(*publish)(void *), void *const *publishers,
 {
     static int64_t latencies_us[LOAD_LATENCIES_MAX];
     l->latencies_us = latencies_us;
-    pthread_t threads[LOAD_NODES];
+    pthread_t threads[LOAD_PUBLISHERS_MAX];
     for (unsigned i = 0; i < count; i++) {
         if (pthread_create(&threads[i], NULL, publish, publishers[i])) {
             load_fail("cannot start a thread");

@@ -10,6 +10,7 @@
  *     --rate N          records per second
  *     --codecs A,B,C    one producer of keyed JSON events for each of these, at most three
  *     --groups N        consumer groups that follow the puts; needs --codecs
+ *     --transactional N producers that commit transactions, which the result counts as records
  *     --set NAME=VALUE  a setting for all clients
  *
  * With --pids A,B,C, the result includes the CPU time of these servers.
@@ -25,6 +26,7 @@
 
 enum { LOAD_NODES = 3, LOAD_STREAMS_MAX = 128, LOAD_SIZE_MAX = 64 * 1024 };
 enum { LOAD_LATENCIES_MAX = 1 << 20, LOAD_GROUPS_MAX = 16, LOAD_SETTINGS_MAX = 16 };
+enum { LOAD_PUBLISHERS_MAX = 64 };
 
 struct load {
     const char *verb;
@@ -33,7 +35,7 @@ struct load {
     int pids[LOAD_NODES];
     const char *codecs[LOAD_NODES];
     const char *settings[2 * LOAD_SETTINGS_MAX + 1]; /* names and values, and then NULL */
-    unsigned n_codecs, groups, streams;
+    unsigned n_codecs, groups, streams, transactional;
     bool synced;
     size_t size;
     unsigned seconds;
