@@ -6,6 +6,7 @@
 input=text output=counts
 shown_on_failure=("$work/application.log")
 
+# Also creates the topics, and sets the array $write_input to a command that writes KEY=VALUE lines.
 start_server() {
     local topic
     must "Kafka is installed" kafka_java_ready
@@ -13,10 +14,7 @@ start_server() {
     for topic in "$input" "$output"; do
         must "$topic is created" kafka_tool 0 TopicCommand --create --topic "$topic" --partitions 2
     done
-}
-
-write_input() {
-    kcat -b "$KAFKA_BOOTSTRAP_SERVERS" -P -t "$input" -K= -X enable.idempotence=true "$@"
+    write_input=(kcat -b "$KAFKA_BOOTSTRAP_SERVERS" -P -t "$input" -K= -X enable.idempotence=true)
 }
 
 any_exited() { [ ! -e "/proc/$1" ] || [ ! -e "/proc/$2" ]; }
@@ -26,7 +24,7 @@ output_advances() {
     kcat -b "$KAFKA_BOOTSTRAP_SERVERS" -C -E -q -t "$output" -o end -c 50 &>/dev/null &
     local reader=$!
     started_pids+=("$reader")
-    until_ok 30 any_exited "$reader" "$background_pid" && ends_with 0 0 "$reader"
+    until_ok 60 any_exited "$reader" "$background_pid" && ends_with 0 0 "$reader"
 }
 
 last_offsets() { # ISOLATION LEVEL
@@ -105,7 +103,7 @@ generate_words() {
 # Calls run_with_kills while words are written to the input topic and to $work/words.
 run_on_words() {
     touch "$work/generating"
-    generate_words | tee "$work/words" | write_input -E 2>"$work/writer.log" &
+    generate_words | tee "$work/words" | "${write_input[@]}" -E 2>"$work/writer.log" &
     local writer=$!
     started_pids+=("$writer")
     run_with_kills

@@ -15,7 +15,7 @@ start_application() {
 print_records() { seq 100000 | awk '{ print $1 % 20 "=" $1 }'; }
 
 start_server
-must "the input is written" write_input -p 0 < <(print_records)
+must "the input is written" "${write_input[@]}" -p 0 < <(print_records)
 run_with_kills
 kill_application
 transaction_size=5000
