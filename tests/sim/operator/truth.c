@@ -117,7 +117,8 @@ bool truth_has_majority(const struct operation *op, uint64_t group)
     }
     unsigned majority, voters = find_voters(&set, find_newest(&set), &majority);
     for (unsigned i = 0; i < set.n; i++) {
-        voters &= node_disk_full(set.machines[i]->node) ? ~(1u << i) : ~0u;
+        const struct node *node = set.machines[i]->node;
+        voters &= node_disk_full(node) || node->phase == NODE_PHASE_STOPPING ? ~(1u << i) : ~0u;
     }
     for (unsigned subset = voters; subset != 0; subset = (subset - 1) & voters) {
         if ((unsigned)__builtin_popcount(subset) >= majority && all_connected(&set, subset)) {
