@@ -39,6 +39,11 @@ static bool is_unreachable(const struct lane *l, uint32_t node)
     return links_has_peer(links, node) && !links_peer_up(links, node);
 }
 
+bool kafka_node_is_reachable(const struct kafka_call *call, const struct map_node *node)
+{
+    return node != NULL && !is_unreachable(call->lane, node->id);
+}
+
 static bool reaches_majority(const struct lane *l)
 {
     unsigned members = 0, reached = 0;

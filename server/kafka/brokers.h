@@ -25,6 +25,9 @@ struct kafka_address kafka_node_address(const struct kafka_call *call, const str
 bool kafka_node_is_offline(const struct lane *l, const struct map_node *node);
 /* Returns true if the node has the call's listener and is not offline. */
 bool kafka_node_is_broker(const struct kafka_call *call, const struct map_node *node);
+/* Returns false if `node` is NULL or its link is down. A node that reaches at most half of the
+ * cluster still lists such a broker, but only kafka_find_remote_broker() may make it a leader. */
+bool kafka_node_is_reachable(const struct kafka_call *call, const struct map_node *node);
 /* Returns a broker that can take this node's clients if it is withdrawn, and otherwise NULL. */
 const struct map_node *kafka_find_substitute(const struct kafka_call *call);
 /* Returns true if clients may be sent to the node: it is a broker that has no substitute. */

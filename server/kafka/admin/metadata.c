@@ -14,7 +14,8 @@ enum { AUTOMATIC_CREATIONS_MAX = 64 }; /* per request; clients request missing t
 
 static bool is_broker(const struct kafka_call *call, int32_t node)
 {
-    return kafka_node_takes_clients(call, cluster_map_node(call->lane->map, (uint32_t)node));
+    const struct map_node *member = cluster_map_node(call->lane->map, (uint32_t)node);
+    return kafka_node_is_reachable(call, member) && kafka_node_takes_clients(call, member);
 }
 
 static void add_replica(const struct lane *l, const struct map_replica *replica,

@@ -35,7 +35,8 @@ static const struct map_node *choose_coordinator(const struct kafka_call *call,
     const struct map_node *own = cluster_map_node(l->map, l->node->identity.node_id);
     const struct map_node *node =
         kafka_find_remote_broker(call, s != NULL && s->n_shards > 0 ? s->shards : NULL);
-    node = node != NULL ? node : find_leading_broker(call, s);
+    const struct map_node *leader = find_leading_broker(call, s);
+    node = node == NULL && kafka_node_is_reachable(call, leader) ? leader : node;
     node = node == NULL && kafka_node_is_broker(call, own) ? own : node;
     return node == own && kafka_find_substitute(call) != NULL ? kafka_find_substitute(call) : node;
 }
