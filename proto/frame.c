@@ -60,15 +60,34 @@ void frame_header_encode(void *header24, uint8_t kind, uint64_t correlation, con
     put_u32(p + POS_CRC, frame_crc(p, message, message_len));
 }
 
+/* Returns at least the packed size. A message of numbers, like the replies to puts and fetches, is
+ * not measured, because that costs nearly as much as packing it. */
+static size_t estimate_packed_size(const ProtobufCMessage *m)
+{
+    enum { NUMBER_FIELD_MAX = 5 + 10 }; /* a tag and a value */
+    const ProtobufCFieldDescriptor *f = m->descriptor->fields;
+    for (unsigned n = m->descriptor->n_fields; n > 0; n--, f++) {
+        size_t count = 0;
+        if (f->label == PROTOBUF_C_LABEL_REPEATED) {
+            memcpy(&count, (const char *)m + f->quantifier_offset, sizeof count);
+        }
+        if (count > 0 || f->type > PROTOBUF_C_TYPE_ENUM) { /* strings, bytes and messages */
+            return protobuf_c_message_get_packed_size(m);
+        }
+    }
+    return m->n_unknown_fields == 0 ? (size_t)m->descriptor->n_fields * NUMBER_FIELD_MAX
+                                    : protobuf_c_message_get_packed_size(m);
+}
+
 void *frame_encode(uint8_t kind, uint64_t correlation, const void *message, uint32_t payload_len, size_t *n)
 {
-    size_t message_len = protobuf_c_message_get_packed_size(message);
-    if (message_len > FRAME_MESSAGE_MAX) {
+    size_t capacity = estimate_packed_size(message);
+    if (capacity > FRAME_MESSAGE_MAX) {
         return NULL;
     }
-    uint8_t *out = xmalloc(FRAME_HEADER_SIZE + message_len);
-    size_t packed = protobuf_c_message_pack(message, out + FRAME_HEADER_SIZE);
-    sluice_assert(packed == message_len);
+    uint8_t *out = xmalloc(FRAME_HEADER_SIZE + capacity);
+    size_t message_len = protobuf_c_message_pack(message, out + FRAME_HEADER_SIZE);
+    sluice_assert(message_len <= capacity);
     frame_header_encode(out, kind, correlation, out + FRAME_HEADER_SIZE, (uint32_t)message_len, payload_len);
     *n = FRAME_HEADER_SIZE + message_len;
     return out;

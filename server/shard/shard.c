@@ -38,8 +38,10 @@ static void apply_batch(struct shard *s, const struct batch_header *h, const voi
     shard_stir(s);
     s->written_bytes += h->total_len;
     s->lane->read_pacer.written += h->total_len;
-    shard_fetch_wake(s);
-    shard_push_wake(s);
+    if (!LIST_EMPTY(&s->waiters) || !LIST_EMPTY(&s->subscriptions)) {
+        shard_fetch_wake(s);
+        shard_push_wake(s);
+    }
 }
 
 static enum env_point point_of(enum shard_entry_kind kind)
