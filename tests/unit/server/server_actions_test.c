@@ -52,6 +52,8 @@ static void test_every_kind_has_an_entry(void **state)
             assert_string_equal(needs(kind, &everyone), "sluice:DescribeActivity");
         } else if (kind == FRAME_ACTIVITY) { /* its handler filters the reply */
             assert_int_equal(request_info(kind)->right, REQUEST_RIGHT_NONE);
+        } else if (kind == FRAME_TRANSACTION_END) { /* its handler denies every user (X11) */
+            assert_int_equal(request_info(kind)->right, REQUEST_RIGHT_NONE);
         } else if (kind != FRAME_PING && kind != FRAME_SIGN_ON) {
             assert_string_not_equal(needs(kind, NULL), ""); /* even if it says nothing */
         }
