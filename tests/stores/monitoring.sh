@@ -15,9 +15,16 @@ must "a continuous query reads it" exits 0 "$sluice" query create large --memory
 must "records come" exits 0 "$sluice" put orders <(seq -f '{"n": %g}' 100)
 has_results() { [ "$("$sluice" get large | wc -l)" -eq 90 ]; }
 must "results, too" until_ok 30 has_results
-must "a Kafka group reads them" exits 0 timeout 120 kcat -b "$KAFKA_BOOTSTRAP_SERVERS" -q -e \
-    -X security.protocol=ssl -X "ssl.ca.location=$SLUICE_CA" -X "ssl.key.location=$SLUICE_KEY" \
-    -X "ssl.certificate.location=$SLUICE_CERT" -X auto.offset.reset=earliest -G readers large
+kcat=(kcat -b "$KAFKA_BOOTSTRAP_SERVERS" -q -X security.protocol=ssl -X "ssl.ca.location=$SLUICE_CA"
+    -X "ssl.key.location=$SLUICE_KEY" -X "ssl.certificate.location=$SLUICE_CERT")
+must "a Kafka group reads them" exits 0 timeout 120 "${kcat[@]}" -e \
+    -X auto.offset.reset=earliest -G readers large
+mkfifo "$work/unfinished"
+exec {unfinished}<>"$work/unfinished" # kcat would commit at the end of its input
+"${kcat[@]}" -P -t orders -X transactional.id=open \
+    -X transaction.timeout.ms=600000 <"$work/unfinished" >"$work/kcat.log" 2>&1 &
+started_pids+=("$!")
+seq -f '{"n": %g}' 1000 >&"$unfinished"
 curl -s -o "$work/error" --aws-sigv4 "aws:amz:$AWS_DEFAULT_REGION:kinesis" --user "$AWS_ACCESS_KEY_ID:$AWS_SECRET_ACCESS_KEY" -H 'Content-Type: application/x-amz-json-1.1' \
     -H 'X-Amz-Target: Kinesis_20131202.DescribeStreamSummary' -d '{"StreamName":"nowhere"}' "$KINESIS_ENDPOINT"
 check "a call of the Kinesis API fails, which is counted" grep -q ResourceNotFoundException "$work/error"
@@ -30,5 +37,5 @@ metrics() {
     done >"$work/metrics"
 }
 compared() { metrics && python3 "$repo/tests/stores/monitoring.py" "$work/metrics" "$repo/deploy/monitoring/"sluice.* >"$work/compared"; }
-check "all that is named is told" until_ok 10 compared
+check "all that is named is told" until_ok 20 compared
 cat "$work/compared"
