@@ -39,7 +39,9 @@ pause_in_transaction() {
     return 1
 }
 
+# A resumed application commits first, so it needs time to send records of its next transaction.
 kill_application() {
+    local until_pause_s=0.5
     must "the application has uncommitted output" until_ok 30 pause_in_transaction
     kill -KILL "$background_pid"
     wait "$background_pid" 2>/dev/null || true
