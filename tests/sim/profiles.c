@@ -104,6 +104,13 @@ static const struct world_profile profiles[] = {
      .nodes = WORLD_NODES_MAX, .shards = 1, .seconds = 90, .operations = 5, .tick_ms = 200,
      .tick_spread_ms = 1200, .restart_ms = 2500, .snapshot_bytes = 4 << 10,
      .trailing_bytes = 1 << 10, .balance_ms = 2000, .operated = true, .transactions = true},
+    {.name = "large-reserve", .share = 10, .reserve_mib = 2,
+     .text = "as `transactions`, with a larger disk reserve",
+     .faults = DEATHS | FAULT_POWER_ALL | APART | FAULT_STOP | FAULT_PAUSE | FAULT_NET |
+               FAULT_SLOW_DISK,
+     .nodes = WORLD_NODES_MAX, .shards = 1, .seconds = 90, .operations = 5, .tick_ms = 200,
+     .tick_spread_ms = 1200, .restart_ms = 2500, .snapshot_bytes = 4 << 10,
+     .trailing_bytes = 1 << 10, .balance_ms = 2000, .operated = true, .transactions = true},
 };
 
 const struct world_profile *profile_find(const char *name)

@@ -70,6 +70,7 @@ struct world_profile {
     bool tiering;                         /* the cluster has an object store (tiering.h) */
     bool operated;                        /* an operator changes the cluster (operator/) */
     bool transactions;                    /* with `operated`: Kafka transactions run meanwhile */
+    unsigned reserve_mib;                 /* with `operated`: disk-reserve; 0: the usual one */
 };
 const struct world_profile *profile_find(const char *name); /* NULL: unknown */
 const struct world_profile *profile_at(size_t i);       /* NULL: there are no more */

@@ -5,9 +5,6 @@
 #include "tests/sim/operator/operator_impl.h"
 
 enum { REPLACE_AFTER_S = 8, SMALL_DISK_MIB = 12, LARGE_STATE_FACTOR = 16 };
-/* The reserve must last until replicas have left a full disk. Transactions flush so often that the
- * simulator's usual 256 KiB last two seconds, after which the node cannot even store a new map. */
-enum { TRANSACTIONS_RESERVE_MIB = 2 };
 
 static unsigned machine_index(const struct world_node *n)
 {
@@ -30,7 +27,7 @@ void machines_init(struct operation *op)
     FOR_EACH_MACHINE(op, n)
     {
         uint64_t mib = machine_is_small(n) ? SMALL_DISK_MIB : 40 + operator_pick(op, 60);
-        mib += op->world->options.profile->transactions ? TRANSACTIONS_RESERVE_MIB : 0;
+        mib += op->world->options.profile->reserve_mib;
         n->disk_bytes = mib * (op->large_state ? LARGE_STATE_FACTOR : 1) << 20;
         n->idle = true;
         n->number = 0;
@@ -119,8 +116,8 @@ void machine_install(struct operation *op, struct world_node *n, unsigned id)
     snprintf(s->kafka, sizeof s->kafka, "%s:9092", sim_host_name(n->host));
     s->lanes = operator_pick(op, 4) == 0 ? 2 : 1;
     s->replace_after_s = REPLACE_AFTER_S;
-    if (op->world->options.profile->transactions) {
-        s->disk_reserve = TRANSACTIONS_RESERVE_MIB << 20;
+    if (op->world->options.profile->reserve_mib != 0) {
+        s->disk_reserve = (uint64_t)op->world->options.profile->reserve_mib << 20;
     }
     if (op->large_state) {
         s->snapshot_bytes = 6 << 20; /* the third snapshot is a large one */
