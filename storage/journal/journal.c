@@ -199,10 +199,7 @@ static struct unit *room_for(struct journal *j, uint64_t body)
     bool fresh = j->active->tail == JF_DATA && j->active->n_dir == 0;
     uint64_t with = body + (fresh ? jf_record_length(manifest_bytes(j)) : 0);
     if (!fits(j->active, u, with, fresh ? 2 : 1)) {
-        if (u != NULL) {
-            unit_close(j, u);
-            u = NULL;
-        }
+        u = NULL;
         uint64_t first = body + jf_record_length(manifest_bytes(j) + JF_MANIFEST_ENTRY);
         segment_begin(j, jf_block_length(first, 2) + jf_block_length(0, 2));
         fresh = true;

@@ -15,6 +15,11 @@
  * Copies are appended many at a time. A block begins at a multiple of 4 KiB: small records that each went with a flush of their own would fill their segment as badly as the
  * ones they were copied from, which made it the next one to be carried, for ever. */
 
+enum {
+    CARRY_OVERHEAD_BYTES = 2 * JF_ALIGN, /* the padding of the copies and of the free record */
+    URGENT_GAIN = 4                      /* an urgent copy frees this multiple of its size */
+};
+
 enum carry_state {
     CARRY_DIR,    /* reading the footer */
     CARRY_PARKED, /* the budget of this call is used up, or nothing was started yet */
@@ -32,6 +37,7 @@ struct carry {
     size_t n_dir, next;
     uint64_t budget;
     uint64_t copied_bytes;
+    bool urgent;             /* is_urgent() when it began */
     struct carried *reading;
     struct carried *read, **read_last; /* read, not appended yet */
     uint64_t read_bytes;
@@ -269,6 +275,7 @@ bool carry_is_busy(const struct journal *j, const struct segment *s) { return j-
 
 static void carry_step(struct carry *c);
 static void carry_pause(struct carry *c);
+static void carry_smallest(struct journal *j, bool urgent);
 
 static void carry_settled(struct journal_append *a)
 {
@@ -280,6 +287,7 @@ static void carry_settled(struct journal_append *a)
     drop_dead_truncates(j, s);
     if (s->live_states == 0 && s->live_truncates == 0 && !s->damaged) {
         segment_free(j, s);
+        carry_smallest(j, true);
     }
 }
 
@@ -349,7 +357,7 @@ static void carry_step(struct carry *c)
             c->next++;
             continue;
         }
-        if (!space_for_copies(j, 0)) {
+        if (!c->urgent && !space_for_copies(j, 0)) {
             carry_pause(c);
             return;
         }
@@ -412,13 +420,14 @@ static void carry_dir_read(struct env_io *io)
     journal_unref(j);
 }
 
-static void carry_begin(struct journal *j, struct segment *s)
+static void carry_begin(struct journal *j, struct segment *s, bool urgent)
 {
     env_point(j->env, POINT_CARRY_BEGIN);
     struct carry *c = xcalloc(1, sizeof *c);
     j->carry = c;
     c->journal = j;
     c->segment = s;
+    c->urgent = urgent;
     c->read_last = &c->read;
     c->budget = JOURNAL_CARRY_PER_CALL;
     c->next = s->copied;
@@ -479,28 +488,45 @@ static bool is_worth_carrying(const struct journal *j, const struct segment *s)
            (2 * copy <= size || (unsealed && copy <= JOURNAL_CARRY_PER_CALL) || (all <= size / 8 * 7 && space_needs_copies(j, all)));
 }
 
+/* Returns true if space is running out and a small copy would free the segment. Votes and
+ * checkpoints continue on a full disk, and each flush takes a page. If their segments had to wait,
+ * they would use up the reserve, and nothing could be written to free any space again. */
+static bool is_urgent(const struct journal *j, const struct segment *s)
+{
+    uint64_t copy = left_to_copy(s) + s->state_bytes + CARRY_OVERHEAD_BYTES;
+    bool measured = s->stable > 0 || s->live_seen > 0;
+    return measured && !s->gaps && !s->damaged && s->packed == NULL &&
+           copy <= JOURNAL_CARRY_PER_CALL && URGENT_GAIN * copy + s->punched <= s->tail &&
+           space_needs_urgent_copy(j, copy);
+}
+
 bool carry_is_due(const struct journal *j, const struct segment *s)
 {
     return carry_is_busy(j, s) || is_worth_carrying(j, s);
 }
 
 /* The smallest copy first: it needs the least room, and makes some for the next one. */
-static void carry_smallest(struct journal *j)
+static void carry_smallest(struct journal *j, bool urgent)
 {
+    if (j->carry != NULL || j->needs == NULL || j->closed || j->dead) {
+        return;
+    }
     struct segment *best = NULL;
     for (size_t i = 0; i < j->n_segments; i++) {
         struct segment *s = j->segments[i];
         if (pack_is_busy(j, s)) {
             continue;
         }
-        if (is_settled(j, s) && !holes_busy(j, s) && is_worth_carrying(j, s) && (best == NULL || left_to_copy(s) < left_to_copy(best))) {
+        if (is_settled(j, s) && !holes_busy(j, s) &&
+            (urgent ? is_urgent(j, s) : is_worth_carrying(j, s)) &&
+            (best == NULL || left_to_copy(s) < left_to_copy(best))) {
             best = s;
         }
     }
     if (best != NULL && !segment_has_directory(best)) {
         index_restore_directory(j, best);
     } else if (best != NULL) {
-        carry_begin(j, best);
+        carry_begin(j, best, urgent);
     }
 }
 
@@ -571,9 +597,8 @@ void journal_collect(struct journal *j)
             j->collect_cursor++;
         }
     }
-    if (j->carry == NULL) {
-        carry_smallest(j);
-    }
+    carry_smallest(j, true);
+    carry_smallest(j, false);
     holes_make(j);
     pack_tick(j);
 }

@@ -408,6 +408,10 @@ bool space_for_copies(const struct journal *j, uint64_t bytes);
 bool space_needs_copies(const struct journal *j, uint64_t bytes);
 /* There is, or would be without so many bytes, so little room that holes are worth making. */
 bool space_needs_holes(const struct journal *j, uint64_t bytes);
+/* Returns true if the active segment, which cannot be carried, could take much of the reserve. */
+bool space_needs_seal(const struct journal *j);
+/* Returns true if space is running out, but a copy of this size still fits. */
+bool space_needs_urgent_copy(const struct journal *j, uint64_t bytes);
 /* Returns the bytes that index files may take without bringing the disk near its reserve. */
 uint64_t space_for_index(const struct journal *j);
 /* Returns true if a packed copy of this size fits. */

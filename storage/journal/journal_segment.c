@@ -148,6 +148,9 @@ void segment_begin(struct journal *j, uint64_t need)
 {
     struct segment *old = j->active;
     if (old != NULL && old->state == SEGMENT_ACTIVE) {
+        if (j->tail != NULL && !j->tail->closed) {
+            unit_close(j, j->tail);
+        }
         struct unit *footer = unit_add(j, UNIT_FOOTER, old);
         unit_close(j, footer);
         old->state = SEGMENT_SEALED;

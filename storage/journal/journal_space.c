@@ -28,6 +28,8 @@ enum {
     SEGMENT_BYTES_MIN = 1 << 20,
     /* limit on undersized segments: each costs a descriptor and an entry in every manifest */
     SEGMENTS_SMALL = 64,
+    /* further ones for the small writes that continue on a full disk */
+    SEGMENTS_IN_RESERVE = 16,
     PACKED_PER_SMALL = 4, /* it takes this many more segments to fill the disk if they are packed */
     /* hole punching starts this many segments before records would be refused */
     SEGMENTS_AHEAD = 4,
@@ -146,6 +148,14 @@ bool space_needs_holes(const struct journal *j, uint64_t bytes)
            available_bytes(j) <= 2 * j->o.reserve + SEGMENTS_AHEAD * j->planned_size + bytes;
 }
 
+/* A copy that frees much more than it takes may use half of all that is left. A crash can
+ * waste that half. */
+bool space_needs_urgent_copy(const struct journal *j, uint64_t bytes)
+{
+    return space_needs_holes(j, 0) && !j->hungry &&
+           available_bytes(j) + preallocated_bytes(j) + j->kept > 2 * bytes;
+}
+
 /* Returns true if the traffic, rather than a lack of space, gave a segment this size. */
 static bool is_regular_size(const struct journal *j, uint64_t size)
 {
@@ -170,7 +180,15 @@ uint64_t space_segment_size(const struct journal *j)
     n_small += n_packed / PACKED_PER_SMALL;
     uint64_t part =
         max_u64(available_bytes(j) / SEGMENT_SIZE_DIVISOR / JF_ALIGN * JF_ALIGN, SEGMENT_BYTES_MIN);
-    return n_small < SEGMENTS_SMALL ? min_u64(part, j->planned_size) : j->planned_size;
+    unsigned limit = journal_space(j) ? SEGMENTS_SMALL : SEGMENTS_SMALL + SEGMENTS_IN_RESERVE;
+    return n_small < limit ? min_u64(part, j->planned_size) : j->planned_size;
+}
+
+bool space_needs_seal(const struct journal *j)
+{
+    uint64_t growth = saturating_sub(j->active->size, j->active->allocated);
+    return !journal_space(j) && !j->no_descriptor && available_bytes(j) > SEGMENT_BYTES_MIN &&
+           growth > 2 * space_segment_size(j);
 }
 
 bool space_is_short(const struct journal *j)

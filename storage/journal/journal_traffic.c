@@ -75,13 +75,14 @@ static void measure_tick(struct journal *j, uint64_t now)
     t->payload = j->stats.bytes_payload;
 }
 
-/* Ends an active segment that was sized for more traffic, so that it can be carried or packed, or
- * for larger records, so that its directory can be freed. */
+/* Ends an active segment that was sized for more traffic or space, so that it can be carried or
+ * packed, or for larger records, so that its directory can be freed. */
 static void seal_oversized(struct journal *j)
 {
     const struct segment *s = j->active;
-    if ((s->allocated > j->planned_size || exceeds_index_memory(j, 1)) && s->n_dir > 0 &&
-        j->head == NULL && journal_space(j) && j->spare_state != SPARE_RUNNING) {
+    bool oversized = (s->allocated > j->planned_size || exceeds_index_memory(j, 1)) &&
+                     j->head == NULL && journal_space(j);
+    if ((oversized || space_needs_seal(j)) && s->n_dir > 0 && j->spare_state != SPARE_RUNNING) {
         j->traffic.sealed_ms = env_now_ms(j->env) - FAST_FILL_MS; /* it has not filled */
         segment_begin(j, 0);
         segment_put_manifest(j);
@@ -108,7 +109,7 @@ void traffic_tick(struct journal *j)
         spare_shrink(j);
         seal_oversized(j);
         segment_release_slack(j);
-    } else if (j->served && exceeds_index_memory(j, 1)) {
+    } else if (j->served && (exceeds_index_memory(j, 1) || space_needs_seal(j))) {
         seal_oversized(j);
     }
 }
