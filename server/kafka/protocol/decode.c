@@ -211,7 +211,7 @@ int kafka_decode_header(const void *data, size_t len, struct kafka_request_heade
     }
     header->client_id = read_bytes(&d, sizeof(int16_t), true); /* never compact */
     if (header->version >= api->request->flexible_from) {
-        static const struct kafka_type no_fields;
+        const struct kafka_type no_fields = {.n_tagged = 0};
         decode_tagged_fields(&d, &no_fields, NULL);
     }
     header->body = (struct kafka_bytes){d.in.p, d.in.left};

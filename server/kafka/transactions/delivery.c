@@ -208,6 +208,7 @@ static void pause_delivery(struct kafka_delivery *v)
 static void advance_first(struct kafka_delivery_queue *queue)
 {
     struct kafka_delivery *v = TAILQ_FIRST(queue);
+    // NOLINTNEXTLINE(clang-analyzer-unix.Malloc): the previous call unlinked what it freed
     if (v->next < v->end && v->n_calls < TRANSACTION_CALLS_MAX) {
         visit_participant(v, v->next++);
         make_ready(v);
