@@ -173,8 +173,8 @@ static void record_decision(struct transactions *t, const struct open_transactio
 {
     size_t i = locate_range(t, o->key.producer, UINT64_MAX);
     struct aborted_range *last = i > 0 ? &t->ranges[i - 1] : NULL;
-    bool extends = i > 0 && last->extends &&
-                   memcmp(last->producer, o->key.producer, PRODUCER_SIZE) == 0;
+    bool extends =
+        i > 0 && last->extends && memcmp(last->producer, o->key.producer, PRODUCER_SIZE) == 0;
     if (extends && commit) {
         last->extends = false;
     } else if (extends) {
