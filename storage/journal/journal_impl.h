@@ -286,6 +286,7 @@ struct journal {
     struct pool_file *pool;
     size_t n_pool, cap_pool;
     uint64_t pool_bytes;          /* of the files in it */
+    uint64_t pool_incoming;       /* bytes of freed segments that are being renamed into it */
     uint64_t next_pool_id;
     bool pool_busy;               /* a step of pre-writing is under way */
     struct segment_job pool_job;  /* file != NULL or pool_busy: a file that is being pre-written */

@@ -58,7 +58,10 @@ void pool_take(struct journal *j, struct segment_job *job)
 void pool_name(struct journal *j, struct segment_job *job)
 {
     job->to[0] = '\0';
-    if (!space_is_short(j) && job->size / 2 <= space_segment_size(j) && j->pool_bytes + job->size <= max_u64(j->o.pool_max, 2 * j->planned_size) && 2 * job->size >= j->planned_size) {
+    uint64_t limit = max_u64(j->o.pool_max, 2 * j->planned_size);
+    if (!space_is_short(j) && job->size / 2 <= space_segment_size(j) &&
+        j->pool_bytes + j->pool_incoming + job->size <= limit && 2 * job->size >= j->planned_size) {
+        j->pool_incoming += job->size;
         job->number = j->next_pool_id++;
         segment_path(j, job->to, "pool", job->number);
     }

@@ -400,6 +400,7 @@ static void recycle_done(struct env_job *job)
 {
     struct segment_job *s = container_of(job, struct segment_job, job);
     struct journal *j = s->journal;
+    j->pool_incoming -= s->to[0] != '\0' ? s->size : 0;
     if (s->status == 0 && s->to[0] != '\0') {
         pool_note(j, s->number, s->size);
     }

@@ -302,6 +302,25 @@ STORY(carrying_a_packed_segment_does_not_cause_refusals)
     }
 }
 
+STORY(segments_that_are_freed_together_do_not_overfill_the_pool)
+{
+    struct world *w = world_new(seed);
+    w->o.segment_first = w->o.segment_max = 256 << 10;
+    w->o.pool_max = 0; /* nothing is prewritten, and two freed segments are kept */
+    world_start(w);
+    for (unsigned group = 1; group <= 2; group++) {
+        for (unsigned i = 0; i < 200; i++) {
+            put_entry(w, group, 1, 30000, 1);
+            world_run_ms(w, 2);
+        }
+        delete_group(w, group);
+        collect_for(w, 5);
+        struct journal_stats stats = stats_of(w);
+        CHECK(stats.freed_segments >= 20 * (uint64_t)group);
+        CHECK(stats.pool_segments == 2);
+    }
+}
+
 STORY(the_space_of_a_burst_is_kept_and_later_released)
 {
     struct world *w = world_new(seed);
@@ -381,6 +400,7 @@ int main(void)
         cmocka_unit_test(a_carry_that_meets_damage_does_not_repeat_its_copies),
         cmocka_unit_test(a_deletion_frees_packed_space_on_a_full_disk),
         cmocka_unit_test(carrying_a_packed_segment_does_not_cause_refusals),
+        cmocka_unit_test(segments_that_are_freed_together_do_not_overfill_the_pool),
         cmocka_unit_test(the_space_of_a_burst_is_kept_and_later_released),
         cmocka_unit_test(the_golden_file_expands_to_its_segment),
     };
