@@ -4,6 +4,8 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "raft/group_stall.h"
+
 /* ---- membership ---- */
 
 struct change_op {
@@ -146,15 +148,23 @@ static void on_transferred(struct raft_transfer *req)
     group_complete(g, &op->completion, ok ? 0 : SLUICE_E_TIMEOUT);
 }
 
-/* The voter that has most of our log, of those that are there. */
+/* Returns the connected voter that has most of the log, or 0. Of equals, the least delayed wins: a
+ * node whose disk hangs has the whole log of an idle group, but cannot be elected. */
 static uint64_t best_target(const struct group *g)
 {
-    uint64_t best = 0, match = 0;
+    uint64_t best = 0, match = 0, best_delay_s = 0;
     for (unsigned i = 0; i < g->raft.configuration.n; i++) {
         const struct raft_server *s = &g->raft.configuration.servers[i];
         const struct raft_progress *p = &g->raft.leader_state.progress[i];
-        if (s->id != g->raft_id && s->role == RAFT_VOTER && links_peer_up(g->gs->links, raft_id_node(s->id)) && (best == 0 || p->match_index > match)) {
+        uint32_t node = raft_id_node(s->id);
+        if (s->id == g->raft_id || s->role != RAFT_VOTER || !links_peer_up(g->gs->links, node)) {
+            continue;
+        }
+        uint64_t delay_s = groups_node_delay_ms(g->gs, node) / 1000;
+        if (best == 0 || p->match_index > match ||
+            (p->match_index == match && delay_s < best_delay_s)) {
             best = s->id;
+            best_delay_s = delay_s;
             match = p->match_index;
         }
     }

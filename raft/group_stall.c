@@ -44,6 +44,9 @@ uint64_t groups_node_delay_ms(const struct groups *gs, uint32_t node)
     if (node == gs->o.node_id) {
         return links_own_delay(gs->links);
     }
+    if (gs->o.clocks == NULL) {
+        return 0;
+    }
     uint64_t slot = __atomic_load_n(delay_slot(gs->o.clocks, node), __ATOMIC_RELAXED);
     return slot >> 32 == node ? (uint32_t)slot : 0;
 }
