@@ -64,12 +64,17 @@ static bool behind(const struct actual_group *a, const struct map_replica *r)
     return false;
 }
 
-/* A node that waits for its disk cannot open a new replica, long before it counts as stalled. Its
- * replicas therefore count only if they respond to their leaders. */
+/* A node that waits for its disk cannot open a new replica, long before it counts as stalled. A
+ * stopping node opens none either. Their replicas count only if they respond to their leaders. */
 static bool may_be_unopened(const struct controller *c, const struct actual_group *a,
                             const struct map_replica *r)
 {
-    if (!controller_ready(c) || groups_node_delay_ms(c->o.groups, r->node) < OPEN_DELAY_MS) {
+    if (!controller_ready(c)) {
+        return false;
+    }
+    const struct actual_node *n = actual_node(c, r->node);
+    bool stopping = n != NULL && n->stopping;
+    if (!stopping && groups_node_delay_ms(c->o.groups, r->node) < OPEN_DELAY_MS) {
         return false;
     }
     for (unsigned i = 0; group_led(c, a) && i < a->n_peers; i++) {

@@ -505,6 +505,40 @@ STORY(a_hang_while_stopping_holds_no_client)
     CHECK(has_stopped);
 }
 
+STORY(a_stopping_leader_avoids_a_hung_successor)
+{
+    open_three(w);
+    unsigned stopping = leader(w);
+    struct group_peer peers[3];
+    CHECK(group_peers(shard_on(w, stopping)->group, peers, 3) == 3);
+    /* The shard is idle, so the first follower has the whole log although its disk hangs. */
+    unsigned first = raft_id_node(peers[0].raft_id) == stopping + 1 ? 1 : 0;
+    unsigned hung = raft_id_node(peers[first].raft_id) - 1;
+    hang_writes(w, hung);
+    run_ms(w, 8000);
+    CHECK(leader(w) == stopping);
+    struct node *n = w->nodes[stopping].node;
+    sim_call(n->shared.env, sim_now_ns(w->sim), stop_node, n);
+    run_ms(w, 100);
+    CHECK(group_role(shard_on(w, 3 - stopping - hung)->group) == GROUP_LEADER);
+    run_ms(w, 2000);
+    CHECK(has_stopped);
+}
+
+STORY(a_replica_that_a_stopping_node_never_opens_is_missing)
+{
+    open_three(w);
+    struct node *n = w->nodes[2].node;
+    n->shared.lanes[0]->transfers++; /* prolongs the stop, like a transfer that keeps failing */
+    sim_call(n->shared.env, sim_now_ns(w->sim), stop_node, n);
+    run_ms(w, 1000);
+    CHECK(cluster_status(w, 0)->under_replicated == 0);
+    create_stream(w, 0, "late", 3);
+    run_ms(w, 1000);
+    CHECK(n->phase == NODE_PHASE_STOPPING && shard_on(w, 2) == NULL);
+    CHECK(cluster_status(w, 0)->under_replicated == 1);
+}
+
 STORY(a_hang_while_starting_is_never_ready)
 {
     open_three(w);
@@ -630,6 +664,8 @@ int main(void)
         cmocka_unit_test(a_map_that_stops_advancing_withdraws_the_node),
         cmocka_unit_test(a_stalled_nodes_replicas_are_replaced),
         cmocka_unit_test(a_hang_while_stopping_holds_no_client),
+        cmocka_unit_test(a_stopping_leader_avoids_a_hung_successor),
+        cmocka_unit_test(a_replica_that_a_stopping_node_never_opens_is_missing),
         cmocka_unit_test(a_hang_while_starting_is_never_ready),
         cmocka_unit_test(a_hang_of_all_disks_withdraws_no_node),
         cmocka_unit_test(a_single_node_only_warns),
