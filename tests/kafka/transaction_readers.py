@@ -156,6 +156,26 @@ def no_row_is_late():
         sluice(f"query delete {name}")
 
 
+def hold_between_polls():
+    """A later row follows a hidden one before the query polls the idle shard again."""
+    create("raced", 2)
+    window = "tumble(raced, INTERVAL 10 MINUTES, time := record_timestamp)"
+    sql = f"SELECT sum(n) AS n FROM {window} GROUP BY window_start"
+    create_query("polls", sql, "--close-when-idle")
+    producer = begin("raced")
+    send(plain, "raced", 1)
+    send(plain, "raced", 2, partition=1)
+    await_counts("query polls", **{"in": 2})
+    time.sleep(IDLE_S)
+    send(producer, "raced", 4, second=1)
+    send(plain, "raced", 0, partition=1, second=3600)
+    await_counts("query polls", **{"in": 3})
+    producer.commit_transaction(TIMEOUT_S)
+    send(plain, "raced", 0, second=3600)
+    becomes("the window has the hidden row", lambda: sum(numbers("get polls")), 7)
+    sluice("query delete polls")
+
+
 def function_windows():
     server = mock_http.Server(Function).start()
     create("calls")
@@ -226,4 +246,14 @@ def rebuild():
     sluice("query delete edited")
 
 
-run("readers", bounded_reads, previous_keys, trims, no_row_is_late, function_windows, long_gap, rebuild)
+run(
+    "readers",
+    bounded_reads,
+    previous_keys,
+    trims,
+    no_row_is_late,
+    hold_between_polls,
+    function_windows,
+    long_gap,
+    rebuild,
+)

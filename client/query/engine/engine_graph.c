@@ -177,6 +177,7 @@ static void find_clocks(struct engine *e)
         e->rules[i] = (struct watermark_rule){
             .mode = f->plan->close_when_idle ? WATERMARK_CLOSE_WHEN_IDLE : mode,
             .event_time = f->plan->event_time,
+            .awaits_idle_shards = e->plan->revision >= 1,
             .delay_us = f->plan->delay_us,
             .origins = r->origins,
             .n_origins = r->n_origins};

@@ -353,7 +353,8 @@ static void advance_feed(struct watermarks *w, size_t feed)
     int64_t first_clock = INT64_MAX, last_clock = BLOCK_NEVER;
     f->idle = f->covered;
     for (size_t origin = 0; origin < r->n_origins && f->covered; origin++) {
-        int64_t slowest_clock = INT64_MAX;
+        int64_t slowest_clock = INT64_MAX, ignored_clock = INT64_MAX;
+        bool any_active = false;
         for (size_t i = 0; i < w->n; i++) {
             const struct watermark_source *s = &w->sources[i];
             if (s->id.origin != r->origins[origin]) {
@@ -364,11 +365,17 @@ static void advance_feed(struct watermarks *w, size_t feed)
             last_clock = later(last_clock, s->positions[feed].clock);
             if (at.ignored) {
                 farthest_idle = later(farthest_idle, at.time);
-                idle_clock = earlier(idle_clock, s->positions[feed].clock);
+                ignored_clock = earlier(ignored_clock, s->positions[feed].clock);
             } else {
-                f->idle = false;
+                any_active = true;
                 slowest = earlier(slowest, at.time);
             }
+        }
+        f->idle &= !any_active;
+        idle_clock = earlier(idle_clock, ignored_clock);
+        if (r->awaits_idle_shards && any_active && r->origins[origin] != BLOCK_PARTITIONS &&
+            ignored_clock < f->histories[origin].newest) {
+            slowest = earlier(slowest, progress_at(&f->histories[origin], ignored_clock));
         }
         if (slowest_clock != BLOCK_NEVER) {
             progress_trim(&f->histories[origin], slowest_clock - WATERMARK_IDLE_US);

@@ -45,6 +45,9 @@ enum watermark_mode {
 struct watermark_rule {
     enum watermark_mode mode;
     bool event_time;
+    /* A row counts only once the clocks of its stream's ignored shards have passed its arrival.
+     * Until then, a Kafka transaction may hide an earlier row in one of them (X7). */
+    bool awaits_idle_shards;
     int64_t delay_us;
     const uint32_t *origins; /* of the sources that send rows to the feed */
     size_t n_origins;

@@ -371,6 +371,27 @@ static void test_closing_when_idle_advances_with_the_clock(void **state)
     watermarks_deinit(&w);
 }
 
+static void test_closing_when_idle_waits_for_the_next_poll_of_an_idle_shard(void **state)
+{
+    (void)state;
+    struct watermark_rule rule = in_order;
+    rule.mode = WATERMARK_CLOSE_WHEN_IDLE;
+    rule.awaits_idle_shards = true;
+    for (int held = 0; held < 2; held++) {
+        struct block_source idle = make_source(0, 0, 0, 2), busy = make_source(0, 1, 1, 2);
+        struct watermarks w;
+        watermarks_init(&w, &rule, 1);
+        report_row(&w, idle, 1000, 10);
+        report_row(&w, busy, 1008, 20);
+        assert_int_equal(report_clock(&w, idle, 1010), 20);
+        /* A transaction may have written to the idle shard at 1011 (X7). */
+        assert_int_equal(report_row(&w, busy, 1012, 500), 20);
+        idle.at_end = !held;
+        assert_int_equal(report_clock(&w, idle, held ? 1011 : 1013), held ? 20 : 500);
+        watermarks_deinit(&w);
+    }
+}
+
 static void test_rows_of_partitions_count_when_the_clock_passes_them(void **state)
 {
     (void)state;
@@ -477,6 +498,7 @@ int main(void)
         cmocka_unit_test(test_closing_when_idle_advances_with_the_clock),
         cmocka_unit_test(test_rows_of_partitions_count_when_the_clock_passes_them),
         cmocka_unit_test(test_the_history_is_saved),
+        cmocka_unit_test(test_closing_when_idle_waits_for_the_next_poll_of_an_idle_shard),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
