@@ -248,6 +248,29 @@ STORY(x7_a_transaction_spans_two_splits_and_a_merge)
     check_all_readers(w);
 }
 
+STORY(a_lagging_reader_gets_the_stable_offset_of_a_later_closed_shard)
+{
+    open_producers(w, 3);
+    for (unsigned i = 0; i < 6; i++) {
+        ledger_write(&plain, 1, 100000);
+    }
+    reshard(w, 0, NO_SHARD);
+    ledger_write(&plain, 1, 100000);
+    ledger_write(&alice, 1, 10);
+    reshard(w, 1, NO_SHARD);
+    ledger_write(&plain, 1, 10);
+    for (uint64_t position = 0; position < ledger_stable_offset();) {
+        struct kafka_fetch_request *q = committed_request(plain.c, position, 0);
+        q->topics->partitions->partition_max_bytes = 150000;
+        const struct kafka_fetch_response *r = KAFKA_CALL(plain.c, FETCH_VERSION, q);
+        struct fetched f = receive_response(&position, r);
+        CHECK(f.n == 1 && f.end == 9 && r->responses->partitions->last_stable_offset == 7);
+    }
+    ledger_decide(&alice, true);
+    run_ms(w, 500);
+    check_kafka_reader(w, 0, FETCH_VERSION);
+}
+
 /* Starts a reader of each kind at LATEST, and checks that the transaction's end wakes it. */
 static void check_waiting_readers(struct world *w, bool commit, bool is_closed)
 {
@@ -465,6 +488,7 @@ int main(int argc, char **argv)
         cmocka_unit_test(x7_a_broker_without_a_replica_serves_both_isolation_levels),
         cmocka_unit_test(x7_the_lag_and_the_reset_of_a_group_end_at_the_stable_offset),
         cmocka_unit_test(a_position_lists_the_open_transactions),
+        cmocka_unit_test(a_lagging_reader_gets_the_stable_offset_of_a_later_closed_shard),
     };
     if (argc > 1) {
         cmocka_set_test_filter(argv[1]);
