@@ -38,6 +38,18 @@ void restore_add_loss(struct restore_source *x, uint64_t from, uint64_t to,
     }
 }
 
+static void save_open_transactions(struct restore_source *x)
+{
+    const struct transactions *t = x->state.transactions;
+    for (size_t i = 0; t != NULL && i < t->n_open; i++) {
+        if (t->open[i].records > 0) {
+            x->aborted = xrealloc(x->aborted, (x->n_aborted + 1) * sizeof *x->aborted);
+            x->aborted[x->n_aborted] = t->open[i];
+            x->aborted[x->n_aborted++].id = xstrdup(t->open[i].id);
+        }
+    }
+}
+
 /* Only a section has the outcomes of transactions. If it is lost, those since the earlier section
  * must count as aborted (X6), also in the extents that the restore has not read. */
 static void abort_undecided(struct restore_source *x)
@@ -63,6 +75,7 @@ static void abort_undecided(struct restore_source *x)
 static void complete_state(struct restore_source *x)
 {
     struct lane *l = x->shard->lane;
+    save_open_transactions(x);
     abort_undecided(x);
     for (size_t i = 0; i < x->n_suspects; i++) {
         struct shard_loss repaired = x->suspects[i];

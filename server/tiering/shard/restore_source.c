@@ -427,6 +427,10 @@ void restore_source_close(struct restore_source *x)
         shard_state_deinit(&x->state);
         free(x->locations);
         free(x->suspects);
+        for (size_t i = 0; i < x->n_aborted; i++) {
+            free(x->aborted[i].id);
+        }
+        free(x->aborted);
         free(x);
     }
 }
@@ -475,6 +479,16 @@ struct shard_state *restore_source_state(struct restore_source *x)
 void restore_source_report(const struct restore_source *x, const struct map_shard *m)
 {
     struct lane *l = x->shard->lane;
+    for (size_t i = 0; i < x->n_aborted; i++) {
+        const struct open_transaction *t = &x->aborted[i];
+        char id[TRANSACTIONAL_ID_MAX + 1];
+        l->metrics.aborted_records_total += t->records;
+        log_warn(&l->log, "the restore has aborted an undecided Kafka transaction",
+                 "stream=%s account=%s shard=%" PRIu32 " from=%" PRIu64 " records=%" PRIu64
+                 " id=\"%s\"",
+                 m->stream->name, m->stream->account, m->shard, t->from, t->records,
+                 log_quoted(id, sizeof id, t->id));
+    }
     const struct shard_losses *losses = x->state.losses;
     for (uint32_t i = 0; losses != NULL && i < losses->n; i++) {
         const struct shard_loss *loss = &losses->v[i];

@@ -40,7 +40,7 @@ void restore_source_advance(struct restore_source *x);
 /* Returns the state, which the caller may change. Its offsets are valid once a peek has not waited,
  * and the rest at RESTORE_END. */
 struct shard_state *restore_source_state(struct restore_source *x);
-/* Logs and counts the losses. Call it once, at RESTORE_END. */
+/* Logs and counts the losses and the aborted transactions. Call it once, at RESTORE_END. */
 void restore_source_report(const struct restore_source *x, const struct map_shard *m);
 
 /* Returns true while it holds no records, and waits for a retry or for the lane's search. */

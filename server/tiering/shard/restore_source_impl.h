@@ -44,6 +44,9 @@ struct restore_source {
     uint64_t outdated_from;
     bool has_undecided; /* a transactional batch from that offset on has been read */
 
+    struct open_transaction *aborted; /* copies of the open transactions that had records */
+    size_t n_aborted;
+
     struct batch_location *locations; /* in the order of preference */
     size_t n_locations;
     struct shard_loss *suspects; /* missing and damaged objects, with the records that they held */

@@ -70,19 +70,31 @@ static bool reports_lost_decisions(struct world *w)
     return memmem(g->message, g->len, problem, strlen(problem)) != NULL;
 }
 
+static uint64_t count_aborted_records(struct world *w)
+{
+    uint64_t n = 0;
+    for (unsigned i = 0; i < 3; i++) {
+        for (unsigned k = 0; k < w->nodes[i].node->shared.n_lanes; k++) {
+            n += w->nodes[i].node->shared.lanes[k]->metrics.aborted_records_total;
+        }
+    }
+    return n;
+}
+
 /* ---- X6 ---- */
 
 STORY(x6_a_cluster_forgets_its_producers_and_keeps_its_aborts)
 {
     struct test_transactor t = write_history(w);
     restore_cluster_at(w, make_point(w));
+    CHECK(count_aborted_records(w) == 1);
     t.c = kafka_dial(w, 0);
     CHECK(txn_stable_group_offset(t.c, "g") == -1);
     CHECK(txn_end(&t, true) == KAFKA_E_INVALID_PRODUCER_ID_MAPPING);
     CHECK(all_nodes_count_to(w, 4) && !reports_lost_decisions(w) && txn_init(&t) == 0);
     write_and_end(&t, 4, 1);
     restore_cluster_at(w, make_point(w));
-    CHECK(all_nodes_count_to(w, 5));
+    CHECK(all_nodes_count_to(w, 5) && count_aborted_records(w) == 0);
 }
 
 STORY(x6_a_stream_returns_to_a_time_before_a_commit)
@@ -120,7 +132,9 @@ static void copy_stream(struct world *w, const char *from, const char *to)
 STORY(x6_a_copy_keeps_the_aborts_and_serves_the_same_producer)
 {
     struct test_transactor t = write_history(w);
+    uint64_t aborted = count_aborted_records(w);
     copy_stream(w, "s", "copy");
+    CHECK(count_aborted_records(w) == aborted + 1);
     CHECK(txn_end(&t, false) == 0);
     delete_stream(w);
     copy_stream(w, "copy", "s");
