@@ -56,6 +56,28 @@ static void a_snapshot_keeps_the_losses_unless_they_are_local(void **state)
     shard_state_deinit(&copy);
 }
 
+static void a_snapshot_keeps_lost_decisions(void **state)
+{
+    (void)state;
+    struct shard_state s, copy;
+    uint32_t len;
+    shard_state_init(&s);
+    shard_state_init(&copy);
+    s.next = 9;
+    add_loss(&s.losses, "tails/a", LOSS_DECISIONS, 0, 0);
+    transactions_abort_range(&s.transactions, 2, 6);
+    uint8_t *snapshot = shard_snapshot_encode(&s, &len);
+    assert_golden("shard_snapshot_lost_decisions", snapshot, len);
+    assert_true(shard_snapshot_decode(&copy, snapshot, len));
+    assert_true(copy.losses->n == 1 && copy.losses->v[0].outcome == LOSS_DECISIONS);
+    assert_int_equal(copy.transactions->n_ranges, 1);
+    assert_memory_equal(copy.transactions->ranges, s.transactions->ranges,
+                        sizeof(struct aborted_range));
+    free(snapshot);
+    shard_state_deinit(&s);
+    shard_state_deinit(&copy);
+}
+
 static void a_copy_saves_its_losses_and_keeps_restoring(void **state)
 {
     (void)state;
@@ -172,6 +194,7 @@ int main(void)
         cmocka_unit_test(a_full_list_still_covers_every_lost_record),
         cmocka_unit_test(a_placeholder_is_a_valid_batch),
         cmocka_unit_test(a_scan_takes_no_record_for_a_batch),
+        cmocka_unit_test(a_snapshot_keeps_lost_decisions),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
