@@ -31,6 +31,7 @@ static void report_event(void *arg, const struct kafka_transaction *x,
     static const char *const messages[KAFKA_TRANSACTION_EVENTS] = {
         [KAFKA_TRANSACTION_TIMED_OUT] = "aborting a Kafka transaction after its timeout",
         [KAFKA_TRANSACTION_TOO_LARGE] = "aborting a Kafka transaction with too many participants",
+        [KAFKA_TRANSACTION_RESTORED] = "aborting a Kafka transaction whose stream was restored",
         [KAFKA_TRANSACTION_EVICTED] = "evicting an idle transactional id: its coordinator is full"};
     struct kafka_transaction_coordinator *c = arg;
     struct lane *l = c->loop.shard->lane;

@@ -3,6 +3,7 @@
 #include "proto/error.h"
 #include "server/kafka/transactions/capacity.h"
 #include "server/kafka/transactions/operations.h"
+#include "server/state/restore_image.h"
 
 enum { END_RAISES_EPOCH_VERSION = 5 };
 
@@ -89,6 +90,22 @@ static int16_t abort_nothing(struct kafka_transaction *x)
     return 0;
 }
 
+/* Returns true if a restore has aborted or dropped some of the transaction's records. A restore
+ * keeps the stream's id, and closes its shards. Offsets and shard numbers jump together, so the
+ * number distinguishes a shard that a restore has dropped from one that has expired since. */
+static bool has_restored_participant(const struct kafka_transaction *x)
+{
+    for (size_t i = 0; i < x->participants.n; i++) {
+        const struct kafka_participant *p = x->participants.at[i];
+        const struct map_stream *s =
+            p->group == NULL ? cluster_map_stream_by_id(x->table->map, p->stream_id) : NULL;
+        if (s != NULL && p->shard / RESTORE_SHARD_JUMP < s->first_base / RESTORE_OFFSET_JUMP) {
+            return true;
+        }
+    }
+    return false;
+}
+
 static int16_t end_current_epoch(struct kafka_transaction_call *call, bool commit, bool raises)
 {
     struct kafka_transaction *x = call->x;
@@ -101,6 +118,11 @@ static int16_t end_current_epoch(struct kafka_transaction_call *call, bool commi
     if (!raises && call->message->serial != x->serial) { /* X4 */
         call->reply->serial = x->serial;
         return KAFKA_E_CONCURRENT_TRANSACTIONS;
+    }
+    if (commit && has_restored_participant(x)) {
+        kafka_transaction_decide(x, KAFKA_TRANSACTION_RESTORED);
+        kafka_transaction_raise_epoch(x, KAFKA_RAISE_LIMIT);
+        return KAFKA_E_PRODUCER_FENCED;
     }
     kafka_transaction_decide(x, commit ? KAFKA_TRANSACTION_COMMITTED : KAFKA_TRANSACTION_ABORTED);
     return 0;

@@ -28,11 +28,12 @@ enum {
 
 enum kafka_transaction_event {
     KAFKA_TRANSACTION_NO_EVENT,
-    /* One of these four is reported for each decision, once it is committed. */
+    /* One of these five is reported for each decision, once it is committed. */
     KAFKA_TRANSACTION_COMMITTED,
     KAFKA_TRANSACTION_ABORTED,
     KAFKA_TRANSACTION_TIMED_OUT,
     KAFKA_TRANSACTION_TOO_LARGE,
+    KAFKA_TRANSACTION_RESTORED,
     KAFKA_TRANSACTION_EVICTED,
     KAFKA_TRANSACTION_EVENTS
 };

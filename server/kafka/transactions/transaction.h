@@ -14,7 +14,7 @@ enum kafka_raise {
     KAFKA_RAISE_OPERATOR,  /* nothing */
     KAFKA_RAISE_INIT,      /* the producer's own InitProducerId: repeat it */
     KAFKA_RAISE_END,       /* EndTxn under KIP-890: repeat it, or InitProducerId */
-    KAFKA_RAISE_LIMIT      /* the timeout or the size: abort under KIP-890, or InitProducerId */
+    KAFKA_RAISE_LIMIT      /* timeout, size or restore: abort under KIP-890, or InitProducerId */
 };
 
 struct kafka_producer_epoch {

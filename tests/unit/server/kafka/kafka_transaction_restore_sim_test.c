@@ -115,6 +115,37 @@ STORY(x6_a_deleted_stream_returns_without_its_open_transaction)
     CHECK(all_nodes_count_to(w, 5));
 }
 
+static void replace_participant(struct world *w, bool implicit, bool is_shard_in_point)
+{
+    struct test_transactor t = start_producer(w, 1, 3);
+    t.implicit = implicit;
+    write_and_end(&t, 0, 1);
+    uint64_t point_ms = make_point(w);
+    for (unsigned restores = 0; restores < 2; restores++) {
+        if (!is_shard_in_point && restores == 0) {
+            txn_split_first_shard(w);
+        }
+        CHECK(txn_write(&t, 0, numbered(HIDDEN, 1)) == 0 && txn_send_offset(&t, "g", 1) == 0);
+        restore_stream_at(w, point_ms);
+        CHECK(txn_end(&t, true) == KAFKA_E_PRODUCER_FENCED);
+        CHECK(txn_end(&t, true) == KAFKA_E_PRODUCER_FENCED);
+        CHECK((implicit ? txn_end(&t, false) : txn_init(&t)) == 0);
+        CHECK(txn_stable_group_offset(t.c, "g") == -1);
+        write_and_end(&t, 1, 1);
+        CHECK(all_nodes_count_to(w, 2));
+    }
+}
+
+STORY(a_replaced_stream_fails_the_commit)
+{
+    replace_participant(w, true, true);
+}
+
+STORY(a_shard_that_a_restore_drops_fails_the_commit)
+{
+    replace_participant(w, false, false);
+}
+
 static void copy_stream(struct world *w, const char *from, const char *to)
 {
     Sluice__StoreRestore m = stream_request(make_point(w));
@@ -320,6 +351,8 @@ int main(void)
         cmocka_unit_test(x6_a_cluster_forgets_its_producers_and_keeps_its_aborts),
         cmocka_unit_test(x6_a_stream_returns_to_a_time_before_a_commit),
         cmocka_unit_test(x6_a_deleted_stream_returns_without_its_open_transaction),
+        cmocka_unit_test(a_replaced_stream_fails_the_commit),
+        cmocka_unit_test(a_shard_that_a_restore_drops_fails_the_commit),
         cmocka_unit_test(x6_a_copy_keeps_the_aborts_and_serves_the_same_producer),
         cmocka_unit_test(x6_a_lost_section_reveals_no_aborted_record_of_a_tail),
         cmocka_unit_test(x6_a_lost_section_reveals_no_aborted_record_of_an_extent),
