@@ -17,7 +17,7 @@ enum { CHECK_PERIOD_MS = 10000, RETRY_AFTER_MS = 20, LIMIT_RETRY_AFTER_MS = 500 
 struct coordinator_query {
     LIST_ENTRY(coordinator_query) others;
     struct shard *shard;
-    struct front_shard_call *call;
+    struct transaction_step_call *call;
     struct transaction_key key;
     STAILQ_HEAD(, request) puts; /* JOIN; they count in the shard's queue_bytes */
     uint64_t ended_serial;       /* JOIN: the highest of the ENDs that have arrived since */
@@ -137,9 +137,9 @@ void shard_transactions_apply(struct shard *s, const struct shard_entry *e)
 
 /* ---- queries ---- */
 
-/* Completes and sends the step. Returns NULL if the map lacks the shard or the coordinator. */
+/* Completes and sends the step. Returns NULL if the map lacks the shard or the lane is closing. */
 static struct coordinator_query *send_query(struct shard *s, const struct transaction_key *key,
-                                            Sluice__TransactionStep *step, front_shard_cb cb)
+                                            Sluice__TransactionStep *step, transaction_step_cb cb)
 {
     const struct cluster_map *map = s->lane->map;
     const struct map_shard *m = map != NULL ? cluster_map_shard_by_group(map, s->group_id) : NULL;
@@ -167,7 +167,7 @@ static struct coordinator_query *send_query(struct shard *s, const struct transa
 static void close_query(struct coordinator_query *q, int code, const char *err)
 {
     LIST_REMOVE(q, others);
-    front_shard_call_free(q->call);
+    transaction_step_free(q->call);
     while (!STAILQ_EMPTY(&q->puts)) {
         struct request *r = STAILQ_FIRST(&q->puts);
         STAILQ_REMOVE_HEAD(&q->puts, queue_next);
@@ -226,11 +226,10 @@ static int check_join_result(Sluice__TransactionStepReply__Result result, const 
     }
 }
 
-static void on_joined(const struct front_shard_result *result, void *user)
+static void on_joined(Sluice__TransactionStepReply reply, void *user)
 {
     struct coordinator_query *q = user;
     struct shard *s = q->shard;
-    const Sluice__TransactionStepReply reply = transaction_step_reply(result);
     const char *id = STAILQ_FIRST(&q->puts)->message, *err = NULL;
     int code = check_join_result(reply.result, &err);
     q->key.serial = reply.serial;
@@ -383,14 +382,14 @@ void shard_transactions_end(struct shard *s, struct request *r)
     }
 }
 
-static void on_checked(const struct front_shard_result *result, void *user)
+static void on_checked(Sluice__TransactionStepReply reply, void *user)
 {
     struct coordinator_query *q = user;
     struct shard *s = q->shard;
     const struct transaction_key *current = find_current(s, q->key.producer);
     const struct shard_entry end = {.kind = SHARD_ENTRY_END, .transaction = q->key};
-    if (transaction_step_reply(result).result == SLUICE__TRANSACTION_STEP_REPLY__RESULT__UNKNOWN &&
-        current != NULL && current->serial == q->key.serial && propose_marker(s, end, NULL) == 0) {
+    if (reply.result == SLUICE__TRANSACTION_STEP_REPLY__RESULT__UNKNOWN && current != NULL &&
+        current->serial == q->key.serial && propose_marker(s, end, NULL) == 0) {
         s->lane->metrics.transaction_orphans_total++;
         log_warn(&s->lane->log, "aborting a transaction that its coordinator does not know",
                  "group=%" PRIu64 " producer=%" PRId64, s->group_id, q->key.kafka_producer);

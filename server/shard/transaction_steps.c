@@ -4,9 +4,17 @@
 #include <stdio.h>
 
 #include "proto/md5.h"
+#include "server/control/map_confirm.h"
 #include "server/shard/shard.h"
 
 enum { STEP_TIMEOUT_MS = 3000 };
+
+struct transaction_step_call {
+    struct front_shard_call *call;
+    struct map_confirm *confirmation;
+    transaction_step_cb cb;
+    void *user;
+};
 
 unsigned transaction_slot(const char *transactional_id)
 {
@@ -22,30 +30,9 @@ struct internal_name transaction_stream_name(unsigned slot)
     return internal_stream_name(INTERNAL_KAFKA_TRANSACTIONS, key);
 }
 
-struct front_shard_call *transaction_step_send(struct lane *l, const char *account,
-                                               Sluice__TransactionStep *step, front_shard_cb cb,
-                                               void *user)
+static void on_step_reply(const struct front_shard_result *result, void *user)
 {
-    struct internal_name name = transaction_stream_name(transaction_slot(step->transactional_id));
-    const struct map_stream *stream = cluster_map_stream(l->map, account, name.text);
-    if (stream == NULL || l->closing) {
-        return NULL;
-    }
-    Sluice__KafkaCoordinate m = SLUICE__KAFKA_COORDINATE__INIT;
-    m.stream_id = (ProtobufCBinaryData){sizeof stream->id, (uint8_t *)(uintptr_t)stream->id};
-    m.map_version = step->map_version = l->map->version;
-    m.step = step;
-    const struct caller node = {.kind = CALLER_NODE, .node = l->node->identity.node_id};
-    const struct front_shard_request request = {
-        .kind = FRAME_KAFKA_COORDINATE, .message = &m.base, .timeout_ms = STEP_TIMEOUT_MS};
-    struct front_client *client = front_client_open_for_lane(l, &node, l->settings.account);
-    struct front_shard_call *call = front_shard_call(client, &request, cb, user);
-    front_client_close(client);
-    return call;
-}
-
-Sluice__TransactionStepReply transaction_step_reply(const struct front_shard_result *result)
-{
+    struct transaction_step_call *c = user;
     const Sluice__KafkaCoordinateReply *m = (const Sluice__KafkaCoordinateReply *)result->reply;
     Sluice__TransactionStepReply reply = SLUICE__TRANSACTION_STEP_REPLY__INIT;
     reply.result = SLUICE__TRANSACTION_STEP_REPLY__RESULT__RETRY;
@@ -53,5 +40,53 @@ Sluice__TransactionStepReply transaction_step_reply(const struct front_shard_res
         reply.result = m->step->result;
         reply.serial = m->step->serial;
     }
-    return reply;
+    c->cb(reply, c->user);
+}
+
+static void on_absence_checked(int code, void *user)
+{
+    struct transaction_step_call *c = user;
+    Sluice__TransactionStepReply reply = SLUICE__TRANSACTION_STEP_REPLY__INIT;
+    reply.result = code == SLUICE_E_NOT_FOUND ? SLUICE__TRANSACTION_STEP_REPLY__RESULT__UNKNOWN
+                                              : SLUICE__TRANSACTION_STEP_REPLY__RESULT__RETRY;
+    c->confirmation = NULL;
+    c->cb(reply, c->user);
+}
+
+struct transaction_step_call *transaction_step_send(struct lane *l, const char *account,
+                                                    Sluice__TransactionStep *step,
+                                                    transaction_step_cb cb, void *user)
+{
+    if (l->closing) {
+        return NULL;
+    }
+    struct transaction_step_call *c = xmalloc(sizeof *c);
+    *c = (struct transaction_step_call){.cb = cb, .user = user};
+    const struct caller node = {.kind = CALLER_NODE, .node = l->node->identity.node_id};
+    struct internal_name name = transaction_stream_name(transaction_slot(step->transactional_id));
+    const struct map_stream *stream = cluster_map_stream(l->map, account, name.text);
+    if (stream == NULL) { /* another node may just have created it (K6) */
+        const struct map_question q = {&node, account, name.text, NULL};
+        c->confirmation = map_confirm_start(l, &q, on_absence_checked, c);
+        return c;
+    }
+    Sluice__KafkaCoordinate m = SLUICE__KAFKA_COORDINATE__INIT;
+    m.stream_id = (ProtobufCBinaryData){sizeof stream->id, (uint8_t *)(uintptr_t)stream->id};
+    m.map_version = step->map_version = l->map->version;
+    m.step = step;
+    const struct front_shard_request request = {
+        .kind = FRAME_KAFKA_COORDINATE, .message = &m.base, .timeout_ms = STEP_TIMEOUT_MS};
+    struct front_client *client = front_client_open_for_lane(l, &node, l->settings.account);
+    c->call = front_shard_call(client, &request, on_step_reply, c);
+    front_client_close(client);
+    return c;
+}
+
+void transaction_step_free(struct transaction_step_call *c)
+{
+    if (c != NULL) {
+        front_shard_call_free(c->call);
+        map_confirm_cancel(c->confirmation);
+        free(c);
+    }
 }

@@ -9,12 +9,17 @@
 unsigned transaction_slot(const char *transactional_id);
 struct internal_name transaction_stream_name(unsigned slot);
 
-/* Sends JOIN or CHECK once, as the node. Returns a call as front_shard_call() does, or NULL if the
- * lane is closing or its map lacks the coordinator's stream. */
-struct front_shard_call *transaction_step_send(struct lane *l, const char *account,
-                                               Sluice__TransactionStep *step, front_shard_cb cb,
-                                               void *user);
-/* Returns the reply in such a call's result. A call that failed has the result RETRY. */
-Sluice__TransactionStepReply transaction_step_reply(const struct front_shard_result *result);
+struct transaction_step_call;
+/* The result is RETRY after a failure, and UNKNOWN if the controller confirms that the
+ * coordinator's stream does not exist. The callback may free the call. */
+typedef void (*transaction_step_cb)(Sluice__TransactionStepReply reply, void *user);
+
+/* Sends JOIN or CHECK once, as the node. `cb` runs once in a later turn. Returns a call that the
+ * caller must free, or NULL if the lane is closing. */
+struct transaction_step_call *transaction_step_send(struct lane *l, const char *account,
+                                                    Sluice__TransactionStep *step,
+                                                    transaction_step_cb cb, void *user);
+/* Frees a call, and cancels it if it is in flight. NULL is allowed. */
+void transaction_step_free(struct transaction_step_call *c);
 
 #endif

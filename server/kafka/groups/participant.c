@@ -12,7 +12,7 @@ enum { ABORTABLE_VERSION = 4, IMPLICIT_JOIN_VERSION = 5, CHECKS_IN_FLIGHT_MAX = 
 struct kafka_group_join {
     LIST_ENTRY(kafka_group_join) others;
     Sluice__TransactionStep step; /* points into the request */
-    struct front_shard_call *call;
+    struct transaction_step_call *call;
     uint64_t ended_serial; /* the highest of the ENDs that have been applied since */
 };
 
@@ -21,7 +21,7 @@ struct kafka_orphan_check {
     struct kafka_group_participant *participant;
     const char *account;
     Sluice__TransactionStep step; /* owns its id and group */
-    struct front_shard_call *call;
+    struct transaction_step_call *call;
 };
 
 /* ---- joins ---- */
@@ -43,10 +43,9 @@ static int16_t translate_join_result(Sluice__TransactionStepReply__Result result
     }
 }
 
-static void on_group_joined(const struct front_shard_result *result, void *user)
+static void on_group_joined(Sluice__TransactionStepReply reply, void *user)
 {
     struct kafka_coordinator_request *q = user;
-    const Sluice__TransactionStepReply reply = transaction_step_reply(result);
     q->op.join_error = translate_join_result(reply.result, q->op.version);
     q->op.serial = reply.serial;
     kafka_coordinator_resume(q);
@@ -98,7 +97,7 @@ void kafka_participant_close_join(struct kafka_coordinator_request *q)
         q->op.join_error = KAFKA_E_COORDINATOR_LOAD_IN_PROGRESS; /* a retry gets the reason */
     }
     LIST_REMOVE(join, others);
-    front_shard_call_free(join->call);
+    transaction_step_free(join->call);
     free(join);
     q->join = NULL;
 }
@@ -136,7 +135,7 @@ void kafka_participant_end(struct kafka_group_participant *p, struct kafka_group
 
 static void free_check(struct kafka_orphan_check *check)
 {
-    front_shard_call_free(check->call);
+    transaction_step_free(check->call);
     free(check->step.transactional_id);
     free(check->step.group);
     free(check);
@@ -153,14 +152,14 @@ static void free_checks(struct kafka_orphan_checks *list)
 
 static void send_checks(struct kafka_group_participant *p);
 
-static void on_group_checked(const struct front_shard_result *result, void *user)
+static void on_group_checked(Sluice__TransactionStepReply reply, void *user)
 {
     struct kafka_orphan_check *check = user;
     struct kafka_group_participant *p = check->participant;
     LIST_REMOVE(check, others);
     p->n_sent--;
     send_checks(p);
-    if (transaction_step_reply(result).result == SLUICE__TRANSACTION_STEP_REPLY__RESULT__UNKNOWN) {
+    if (reply.result == SLUICE__TRANSACTION_STEP_REPLY__RESULT__UNKNOWN) {
         LIST_INSERT_HEAD(&p->orphans, check, others);
         kafka_coordinator_wake(p->loop);
     } else {

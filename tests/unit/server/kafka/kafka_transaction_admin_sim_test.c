@@ -74,6 +74,32 @@ STORY(a_forced_abort_ends_only_its_transaction)
     CHECK(txn_counts_to(kept.c, 0, 1) && txn_read_committed(kept.c, 0).end == 2);
 }
 
+STORY(a_producer_without_a_coordinator_is_unknown)
+{
+    struct test_transactor t = {.c = open_topic(w, 1), .id = "id", .implicit = true, .producer = 7};
+    uint64_t began_ms = now_ms(w);
+    CHECK(txn_write(&t, 0, numbered(0, 1)) == KAFKA_E_INVALID_PRODUCER_ID_MAPPING);
+    CHECK(txn_send_offset(&t, "g", 1) == KAFKA_E_INVALID_PRODUCER_ID_MAPPING);
+    CHECK(now_ms(w) - began_ms < 3000);
+}
+
+STORY(an_outdated_map_makes_no_producer_unknown)
+{
+    kafka_world_open(w, 3);
+    create_shards(w, 0, "s", 1, 1);
+    run_ms(w, 1000);
+    unsigned node = txn_node_of(txn_leader_of(w, "s", 0));
+    cut_off(w, node, true);
+    run_ms(w, 3000);
+    struct test_transactor t = txn_open(kafka_dial(w, (node + 1) % 3), "id", true);
+    t.c = kafka_dial(w, node);
+    t.once = true;
+    CHECK(txn_is_retriable(txn_write(&t, 0, numbered(0, 1))));
+    cut_off(w, node, false);
+    t.once = false;
+    CHECK(txn_write(&t, 0, numbered(0, 1)) == 0 && txn_end(&t, true) == 0);
+}
+
 STORY(a_list_from_an_outdated_map_is_incomplete)
 {
     kafka_world_open(w, 3);
@@ -218,6 +244,8 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_forced_abort_ends_only_its_transaction),
+        cmocka_unit_test(a_producer_without_a_coordinator_is_unknown),
+        cmocka_unit_test(an_outdated_map_makes_no_producer_unknown),
         cmocka_unit_test(a_list_from_an_outdated_map_is_incomplete),
         cmocka_unit_test(a_forced_abort_waits_for_an_election),
         cmocka_unit_test(a_forced_abort_counts_the_shards_that_it_misses),
