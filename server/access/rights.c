@@ -357,7 +357,17 @@ static int choose_on_owner(const struct rights *r, const struct caller *caller,
         }
         break;
     }
-    case INTERNAL_FOR_NODES: break;
+    case INTERNAL_FOR_NODES:
+        if (kind->type == INTERNAL_KAFKA_TRANSACTIONS &&
+            strcmp(c->any[0].name, "sluice:DeleteApplication") == 0) {
+            /* Deleting a lost coordinator aborts the transactions of any ids. */
+            const struct action_choice *aborts = actions_of_kafka_group(KAFKA_TRANSACTION_ABORT);
+            const struct action_subject ids = {
+                .account = m.account, .stream = "", .kafka_group = "*"};
+            int code = choose_action(r, caller, c, &m, lasting, asked, err);
+            return code != 0 ? code : choose_action(r, caller, aborts, &ids, lasting, asked, err);
+        }
+        break;
     }
     name(asked, c->any[0].name, &t);
     return err_code(SLUICE_E_DENIED, err, "no policy can allow this request on an internal stream");

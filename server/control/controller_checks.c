@@ -391,6 +391,10 @@ static bool treats_application_as_stream(const struct call *call, ProtobufCMessa
         return false;
     }
     const struct internal_kind *kind = internal_stream_validate(*stream);
+    if (call->kind == FRAME_STREAM_DELETE &&
+        internal_stream_is(*stream, INTERNAL_KAFKA_TRANSACTIONS)) {
+        return false; /* the leader refuses unless it is lost */
+    }
     if (kind != NULL && kind->deletion == INTERNAL_DELETED_NEVER) {
         *why = "this application belongs to a Kafka coordinator, and only nodes can use it";
         return !is_from_node(call) ||

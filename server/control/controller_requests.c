@@ -289,6 +289,30 @@ static void delete_applied(struct call *call, const struct controller_result *r)
     calls_map_changed(call->c);
 }
 
+/* Returns why the stream of a transaction coordinator must stay, or NULL. The account keeps one,
+ * because map_stream_may_have_transactions() must remain true. */
+static const char *check_coordinator_deletion(const struct controller *c,
+                                              const struct map_stream *s)
+{
+    if (!internal_stream_is(s->name, INTERNAL_KAFKA_TRANSACTIONS) || s->status == STREAM_DELETING) {
+        return NULL;
+    }
+    if (!placement_shard_is_lost(c, &s->shards[0])) {
+        return "a transaction coordinator can be deleted only if most of its replicas are lost, "
+               "or have been down for a minute";
+    }
+    for (unsigned i = 0; i < c->map->n_streams; i++) {
+        const struct map_stream *other = &c->map->streams[i];
+        if (internal_stream_is(other->name, INTERNAL_KAFKA_TRANSACTIONS) &&
+            other->status != STREAM_DELETING && strcmp(other->account, s->account) == 0 &&
+            strcmp(other->name, s->name) != 0) {
+            return NULL;
+        }
+    }
+    return "this is the account's only transaction coordinator: first start a producer with "
+           "another transactional id, which creates a second one";
+}
+
 static void lead_delete(struct call *call)
 {
     struct controller *c = call->c;
@@ -296,10 +320,13 @@ static void lead_delete(struct call *call)
     sluice_assert(m != NULL);
     struct controller_result known;
     const struct map_stream *s = controller_find_stream(c, m->account, m->name, m->stream_id);
+    const char *refusal = s != NULL ? check_coordinator_deletion(c, s) : NULL;
     if (controller_machine_known_request(c->machine, m->request_id.data, &known)) {
         delete_applied(call, &known);
     } else if (s == NULL) {
         call_error(call, SLUICE_E_NOT_FOUND, NULL);
+    } else if (refusal != NULL) {
+        call_error(call, SLUICE_E_REFUSED, refusal);
     } else {
         /* Below level 2 there are no consumers. */
         bool keep = m->keep_if_consumers && controller_machine_level(c->machine) > FEATURE_LEVEL_FIRST;

@@ -107,4 +107,8 @@ check "and aborts too" until_ok 10 exits 0 "$sluice" transaction abort lost
 check "no transaction is left" until_ok 10 json_is 0 '. == []' transaction list
 check "but their ids" json_is 0 'map(.began_ms) == [null, null]' transaction list --all
 check "which cannot be aborted again" exits 1 "$sluice" transaction abort lost
+
+slot=transactions:$((0x$(printf lost | md5sum | cut -c2)))
+check "a running coordinator cannot be deleted" exits 1 "$sluice" app delete $slot --force
+check "which is explained" says 'only if most of its replicas are lost'
 kafka_check_nodes

@@ -77,7 +77,7 @@ NATIVE = [
     native("kafka_coordinate step", "", lambda t: t.group() | step(t), closed=DENIED),
     native("put transaction", "", native_put, closed=DENIED),
     native("stream_describe transactions", "", hidden_stream, closed=NOT_FOUND),
-    native("stream_delete transactions", "", hidden_stream, closed=NOT_FOUND),
+    native("stream_delete transactions", "", hidden_stream, closed="REFUSED"),
 ]
 ENTRIES = [
     kafka("DescribeProducers", DELAYED, delayed_partition),

@@ -22,6 +22,9 @@ bool voters_delay_removal(struct call *call, uint32_t node);
 void reconcile_moves(struct controller *c, const struct cluster_map *map);
 /* Takes the next step that brings a shard's members and leader in line with the map. */
 void reconcile_shard(struct controller *c, const struct map_shard *s);
+/* Returns true if the shard has no leader, and lacks a majority because its replicas are lost,
+ * damaged, or on nodes that have been down for a minute. */
+bool placement_shard_is_lost(const struct controller *c, const struct map_shard *s);
 /* Periodically moves a leadership or a replica to a less loaded node. */
 void reconcile_balance(struct controller *c, const struct cluster_map *map);
 

@@ -289,6 +289,24 @@ static bool tell_damage(struct controller *c, const struct map_shard *s)
     return damage != GROUP_SOUND;
 }
 
+bool placement_shard_is_lost(const struct controller *c, const struct map_shard *s)
+{
+    enum { LOST_AFTER_MS = 60000 };
+    const struct actual_group *a = actual_group(c, s->group);
+    uint32_t nodes[REPLICAS_MAX];
+    unsigned n_damaged, voters = 0, lost = 0;
+    for (unsigned i = 0; i < s->n_replicas; i++) {
+        const struct map_replica *r = &s->replicas[i];
+        if (!r->joining) {
+            voters++;
+            lost += node_down_ms(c, r->node) >= LOST_AFTER_MS || (a != NULL && is_lost(a, r));
+        }
+    }
+    return !group_led(c, a) &&
+           (lost * 2 >= voters ||
+            controller_damage(c, s->group, nodes, &n_damaged) == GROUP_ALL_COPIES_DAMAGED);
+}
+
 void reconcile_shard(struct controller *c, const struct map_shard *s)
 {
     struct actual_group *a = actual_group(c, s->group);

@@ -444,7 +444,9 @@ STORY(owner_replicas_and_deletion)
         EXPECT(e, internal_stream_validate(s->name) == internal_kind_get(type_of(e)));
         EXPECT(e, begins_with(stream_title(s->name, title), e->title));
         EXPECT(e, s->replicas == (e->owner == SOURCE ? SOURCE_REPLICAS : DEFAULT_REPLICAS));
-        EXPECT(e, e->owner == APPLICATION || delete_stream(c, s->name) == SLUICE_E_NOT_FOUND);
+        int code =
+            type_of(e) == INTERNAL_KAFKA_TRANSACTIONS ? SLUICE_E_REFUSED : SLUICE_E_NOT_FOUND;
+        EXPECT(e, e->owner == APPLICATION || delete_stream(c, s->name) == code);
     }
     for (enum owner owner = APPLICATION; owner < OWNERS; owner++) {
         delete_owner(c, owner);

@@ -190,6 +190,27 @@ STORY(x11_a_native_put_cannot_enter_a_transaction)
     CHECK(txn_end(&t, true) == 0 && txn_counts_to(t.c, 0, 2));
 }
 
+STORY(x11_deleting_a_coordinator_needs_two_permissions)
+{
+    static const struct {
+        const char *user, *policy;
+        int code;
+    } cases[] = {{"ann", ONLY_ID("Abort", "a"), SLUICE_E_DENIED},
+                 {"bob", POLICY("\"Action\":\"sluice:AbortTransaction\""), SLUICE_E_DENIED},
+                 {"eve", ONLY_ID("Abort", "*"), SLUICE_E_REFUSED}}; /* it is not lost */
+    struct test_transactor t;
+    struct client *admin = open_natively(w, &t);
+    world = w;
+    Sluice__StreamDelete m = SLUICE__STREAM_DELETE__INIT;
+    m.name = TEXT("@transactions:12");
+    for (size_t i = 0; i < ARRAY_LEN(cases); i++) {
+        const struct user u = create_user(ACCOUNT, cases[i].user, cases[i].policy);
+        CHECK(request_code(sign_in_user(w, &u), FRAME_STREAM_DELETE, &m) == cases[i].code);
+    }
+    m.name = TEXT("@kafka:3");
+    CHECK(request_code(admin, FRAME_STREAM_DELETE, &m) == SLUICE_E_NOT_FOUND);
+}
+
 STORY(x11_only_nodes_send_steps)
 {
     struct test_transactor t;
@@ -277,6 +298,7 @@ int main(void)
         cmocka_unit_test(x11_a_revoked_users_transaction_ends),
         cmocka_unit_test(x11_credentials_can_change_within_a_transaction),
         cmocka_unit_test(x11_a_native_put_cannot_enter_a_transaction),
+        cmocka_unit_test(x11_deleting_a_coordinator_needs_two_permissions),
         cmocka_unit_test(x11_only_nodes_send_steps),
         cmocka_unit_test(a_byte_quota_delays_batches_but_not_the_commit),
         cmocka_unit_test(a_full_account_ends_its_transactions),

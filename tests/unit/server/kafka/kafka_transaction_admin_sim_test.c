@@ -35,14 +35,19 @@ static struct test_transactor open_cluster(struct world *w)
     return begin_transaction(w, "kept");
 }
 
-/* Begins the transaction "lost", and kills its coordinator's only replica. Returns another node. */
-static unsigned lose_coordinator(struct world *w)
+static void use_one_replica(struct world *w)
 {
     Sluice__ConfigChange change = SLUICE__CONFIG_CHANGE__INIT;
     change.name = TEXT("replicas");
     change.value = TEXT("1");
     CHECK(request_code(dial(w, 0), FRAME_CONFIG_CHANGE, &change) == 0);
     run_ms(w, 1000);
+}
+
+/* Begins the transaction "lost", and kills its coordinator's only replica. Returns another node. */
+static unsigned lose_coordinator(struct world *w)
+{
+    use_one_replica(w);
     begin_transaction(w, "lost");
     unsigned node = txn_coordinator_node(w, "lost");
     node_down(w, node, SIM_CRASH_KILL);
@@ -72,6 +77,51 @@ STORY(a_forced_abort_ends_only_its_transaction)
 
     CHECK(txn_end(&kept, true) == 0 && txn_stable_group_offset(kept.c, "g") == 1);
     CHECK(txn_counts_to(kept.c, 0, 1) && txn_read_committed(kept.c, 0).end == 2);
+}
+
+static int delete_coordinator(struct world *w, unsigned node, const char *id)
+{
+    struct internal_name name = transaction_stream_name(transaction_slot(id));
+    Sluice__StreamDelete m = SLUICE__STREAM_DELETE__INIT;
+    m.name = name.text;
+    return request_code(dial(w, node), FRAME_STREAM_DELETE, &m);
+}
+
+STORY(a_lost_coordinator_is_deleted_and_recreated)
+{
+    struct test_transactor kept = open_cluster(w);
+    CHECK(txn_end(&kept, true) == 0);
+    use_one_replica(w);
+    struct test_transactor old = begin_transaction(w, "lost");
+    const unsigned lost = txn_coordinator_node(w, "lost"), node = (lost + 1) % 3;
+    node_down(w, lost, SIM_CRASH_KILL);
+    run_ms(w, 5000);
+    CHECK(delete_coordinator(w, node, "lost") == SLUICE_E_REFUSED);
+    run_ms(w, 60000);
+    CHECK(delete_coordinator(w, node, "kept") == SLUICE_E_REFUSED);
+    CHECK(delete_coordinator(w, node, "lost") == 0);
+    run_ms(w, 25000);
+    old.c = kafka_dial(w, node);
+    CHECK(txn_read_committed(old.c, 0).end == 2 && txn_stable_group_offset(old.c, "g") == 1);
+    CHECK(txn_end(&old, true) == KAFKA_E_INVALID_PRODUCER_ID_MAPPING);
+
+    struct test_transactor t = txn_open(kafka_dial(w, node), "lost", false);
+    CHECK(t.producer != old.producer && txn_write(&t, 0, numbered(1, 1)) == 0);
+    node_up(w, lost);
+    run_ms(w, 5000);
+    CHECK(txn_end(&old, true) == KAFKA_E_INVALID_PRODUCER_ID_MAPPING);
+    CHECK(txn_end(&t, true) == 0 && txn_counts_to(t.c, 0, 2));
+}
+
+STORY(an_account_keeps_one_coordinator)
+{
+    kafka_world_open(w, 3);
+    create_shards(w, 0, "s", 2, 3);
+    unsigned node = lose_coordinator(w);
+    run_ms(w, 65000);
+    CHECK(delete_coordinator(w, node, "lost") == SLUICE_E_REFUSED);
+    txn_open(kafka_dial(w, node), "kept", true);
+    CHECK(delete_coordinator(w, node, "lost") == 0);
 }
 
 STORY(a_producer_without_a_coordinator_is_unknown)
@@ -244,6 +294,8 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_forced_abort_ends_only_its_transaction),
+        cmocka_unit_test(a_lost_coordinator_is_deleted_and_recreated),
+        cmocka_unit_test(an_account_keeps_one_coordinator),
         cmocka_unit_test(a_producer_without_a_coordinator_is_unknown),
         cmocka_unit_test(an_outdated_map_makes_no_producer_unknown),
         cmocka_unit_test(a_list_from_an_outdated_map_is_incomplete),
