@@ -132,6 +132,25 @@ const struct conf_entry *group_conf_committed(const struct group *g)
     return found;
 }
 
+bool group_conf_is_demoting(const struct group *g, uint64_t id)
+{
+    const struct raft_server *s = group_server(g, id, NULL);
+    if (s == NULL || s->role == RAFT_VOTER || g->n_confs < 2 ||
+        g->confs[g->n_confs - 1].index <= g->raft.commit_index) {
+        return false;
+    }
+    const struct raft_buffer *previous = &g->confs[g->n_confs - 2].bytes;
+    struct raft_configuration c;
+    bool voted = false;
+    if (group_conf_decode(previous->base, previous->len, &c) == 0) {
+        for (unsigned i = 0; i < c.n; i++) {
+            voted |= c.servers[i].id == id && c.servers[i].role == RAFT_VOTER;
+        }
+        raft_configuration_close(&c);
+    }
+    return voted;
+}
+
 void group_conf_settle(struct group *g)
 {
     const struct conf_entry *c = group_conf_committed(g);

@@ -461,6 +461,8 @@ void group_conf_note(struct group *g, uint64_t index, const struct raft_buffer *
 void group_conf_truncate(struct group *g, uint64_t index);
 void group_conf_settle(struct group *g);            /* forgets those before the committed one */
 const struct conf_entry *group_conf_committed(const struct group *g);
+/* Returns true if the last change takes the vote from `id`, and is not known to be committed. */
+bool group_conf_is_demoting(const struct group *g, uint64_t id);
 void group_conf_before_conflict(struct group *g, uint64_t conflict); /* R7 */
 void group_conf_after_start(struct group *g);
 struct raft_server *group_server(const struct group *g, uint64_t id, unsigned *at);

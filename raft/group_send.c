@@ -278,6 +278,10 @@ static int send_append(struct group *g, struct raft_io_send *req, uint64_t to, c
         owe_callback(g, req, cb, 0);
         return 0;
     }
+    /* With its demotion in the longest log, a replica would neither campaign nor give its vote. */
+    if (g->n_confs > 1 && group_conf_is_demoting(g, to)) {
+        return RAFT_NOCONNECTION;
+    }
     if (epoch == 0) {
         owe_callback(g, req, cb, append_status(g, to, RAFT_NOCONNECTION));
         return 0;

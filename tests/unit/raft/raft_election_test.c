@@ -82,12 +82,44 @@ STORY(a_bare_majority_elects_on_slow_disks)
     }
 }
 
+/* Only the demoted voter can hear the leader's last entries. The other two need its vote. */
+STORY(a_demoted_voter_does_not_block_the_election)
+{
+    for (uint64_t seed = 1; seed <= SEEDS / 2; seed++) {
+        struct world *w = open_world(seed, 4);
+        unsigned leader = (unsigned)world_leader(w, 1), demoted = (leader + 1) % 4;
+        for (unsigned i = 2; i < 4; i++) {
+            sim_cut(w->sim, w->nodes[leader].host, w->nodes[(leader + i) % 4].host, true);
+        }
+        CHECK(group_change(machine_of(w, leader, 1)->g, GROUP_ASSIGN_STANDBY,
+                           raft_id_make(demoted + 1, 1), NULL, NULL) == 0);
+        put_to_all(w);
+        node_crash(w, leader, SIM_CRASH_POWER);
+        CHECK(world_await_leaders(w, FAST_DISKS_MS) >= 0);
+        world_check(w, false);
+    }
+}
+
+STORY(a_demoted_voter_catches_up)
+{
+    struct world *w = open_world(1, 4);
+    unsigned leader = (unsigned)world_leader(w, 1), demoted = (leader + 1) % 4;
+    struct group *g = machine_of(w, leader, 1)->g;
+    CHECK(group_change(g, GROUP_ASSIGN_STANDBY, raft_id_make(demoted + 1, 1), NULL, NULL) == 0);
+    put_to_all(w);
+    run_ms(w, 1000);
+    CHECK(group_commit_index(machine_of(w, demoted, 1)->g) == group_last_index(g));
+    world_check(w, true);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_bare_majority_elects_its_longest_log),
         cmocka_unit_test(a_returning_voter_completes_the_majority),
         cmocka_unit_test(a_bare_majority_elects_on_slow_disks),
+        cmocka_unit_test(a_demoted_voter_does_not_block_the_election),
+        cmocka_unit_test(a_demoted_voter_catches_up),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
