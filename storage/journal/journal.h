@@ -110,6 +110,8 @@ enum journal_rule {
     JOURNAL_RULE_SYNC = 32, /* acknowledge without fdatasync (to prove that the checker sees it) */
     JOURNAL_RULE_F43 = 64 /* the witness tells a durable tail that is gone from a torn one */
 };
+/* For test_disable: segments always wait to be carried, so that holes are punched in them. */
+enum { JOURNAL_TEST_URGENT_CARRY = 256 };
 
 /* What recovery found for a group; owned by the journal until journal_recovered_free(). Places in it hold until the first journal_collect(): from
  * then on records may be carried, which only `moved` tells. */

@@ -153,6 +153,7 @@ bool space_needs_holes(const struct journal *j, uint64_t bytes)
 bool space_needs_urgent_copy(const struct journal *j, uint64_t bytes)
 {
     return space_needs_holes(j, 0) && !j->hungry &&
+           (j->o.test_disable & JOURNAL_TEST_URGENT_CARRY) == 0 &&
            available_bytes(j) + preallocated_bytes(j) + j->kept > 2 * bytes;
 }
 

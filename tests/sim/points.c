@@ -233,7 +233,10 @@ void points_begin(struct world *w)
 void points_settings(const struct world *w, struct settings *s)
 {
     enum env_point at = w->points->cell.point;
-    s->disk_reserve = at == POINT_HOLES_NOTED || at == POINT_HOLES_PUNCHED ? 600ull << 30 : s->disk_reserve;
+    if (at == POINT_HOLES_NOTED || at == POINT_HOLES_PUNCHED) {
+        s->disk_reserve = 600ull << 30;
+        s->test_disable_journal |= JOURNAL_TEST_URGENT_CARRY;
+    }
     if (at == POINT_PACK_WRITTEN || at == POINT_PACK_RENAMED) {
         s->test_disable_journal |= JOURNAL_TEST_PACK_DELAY;
     }
