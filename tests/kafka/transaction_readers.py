@@ -2,8 +2,10 @@
 
 import json
 import os
+import re
 import subprocess
 import time
+from datetime import datetime
 
 import mock_http
 from checks import TIMEOUT_FACTOR, check, equal, until, until_equal, wait_for
@@ -75,6 +77,13 @@ def await_counts(job, **wanted):
     becomes(f"{job} counts its records", counts, wanted)
 
 
+def reports_hold(query, since):
+    """A status can be 10 seconds old, and a shard also lags just after each record."""
+    status = describe(f"query describe {query}")["waits_for"]
+    found = re.search(r"shard 0 .* which lags: it is read up to (\S+)", status)
+    return found is not None and datetime.fromisoformat(found[1]).timestamp() > since
+
+
 def bounded_reads():
     """A transaction stays open while its shard is split twice."""
     create("held")
@@ -135,12 +144,13 @@ def no_row_is_late():
     send(plain, "events", 2, partition=1)
     for name in queries:
         await_counts(f"query {name}", **{"in": 2})
+    idle_since = time.time()
     time.sleep(IDLE_S)
     send(producer, "events", 4, second=1)
     for name in ("when_idle", "engine_1"):
         check(
             f"query {name} reports the held shard",
-            until(WAIT_S, lambda q=name: "which lags" in sluice(f"query describe {q}").stdout),
+            until(WAIT_S, lambda q=name: reports_hold(q, idle_since)),
         )
     send(plain, "events", 0, partition=1, second=3600)
     sluice("shard split events 0")
