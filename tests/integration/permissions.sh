@@ -24,6 +24,7 @@ fi
 dir=$work/cluster
 mkdir "$work/store"
 must "three nodes start" cluster_up "$dir" --nodes 3 --workers 0 --set kafka=on \
+    --set kafka-transaction-max-ms=86400000 \
     --set lanes=1 --set limits=off --set rebalance=false --set store-directory="$work/store"
 
 status=0

@@ -155,7 +155,8 @@ class Tenant:
         return {"stream": name, "stream_id": self.stream_id(name), "shard": 0}
 
     def create_transactional_id(self, name: str) -> str:
-        request = {"transactional_id": name, "transaction_timeout_ms": 900000}
+        # An open transaction must outlast the test, because its expiry would look like a violation.
+        request = {"transactional_id": name, "transaction_timeout_ms": 86400000}
         self.producers[name] = self.call("kafka", "InitProducerId", **request)["producer_id"]
         return name
 
