@@ -4,6 +4,8 @@ import random
 import subprocess
 import time
 
+from . import world
+
 
 class Disk:
     """file: what to mount."""
@@ -13,8 +15,13 @@ class Disk:
         os.makedirs(os.path.join(folder, 'device'))
         self.file = os.path.join(folder, 'device', 'disk')
         self._random = random.Random(seed)
-        with open(os.path.join(folder, 'log'), 'ab') as log:
-            self.process = subprocess.Popen([program, store, os.path.join(folder, 'device')], stdin=subprocess.DEVNULL, stdout=log, stderr=log)
+        # The program stays outside the run's mount namespace. As the last process to exit there, it
+        # would unmount the file system on its own disk, and wait for itself in the kernel forever.
+        with open(os.path.join(folder, 'log'), 'ab') as log, open('/dev/fuse', 'r+b', 0) as fuse:
+            world.mount_fuse(fuse.fileno(), os.path.dirname(self.file))
+            words = [*world.outside('mount'), program, store, f'/dev/fd/{fuse.fileno()}']
+            self.process = subprocess.Popen(words, pass_fds=[fuse.fileno()],
+                                            stdin=subprocess.DEVNULL, stdout=log, stderr=log)
         deadline = time.monotonic() + 20
         while not os.path.exists(self.file):
             if self.process.poll() is not None or time.monotonic() > deadline:

@@ -21,6 +21,7 @@ PRIVATE, RECURSIVE = 1 << 18, 1 << 14
 DEATH_SIGNAL = 1  # prctl(): which signal comes when the parent ends
 
 libc = ctypes.CDLL(None, use_errno=True)
+_outer = {}  # descriptors of the namespaces that enter() has left
 
 
 def _call(name, *arguments):
@@ -85,6 +86,16 @@ def _forget(name, folder=''):
     os.remove(os.path.join(OWNERS, name))
 
 
+def outside(kind):
+    """Returns the words that run a program in the 'mount' or 'net' namespace from before enter()."""
+    return ['nsenter', f'--{kind}=/proc/{os.getpid()}/fd/{_outer[kind]}'] if _outer else []
+
+
+def mount_fuse(descriptor, folder):
+    options = b'fd=%d,rootmode=40000,user_id=0,group_id=0' % descriptor
+    _call('mount', b'none', os.fsencode(folder), b'fuse', 0, options)
+
+
 def enter(name, after=lambda status: None):
     """Returns in the child, as process 1 of a new world. The parent calls after(exit status) when that has ended, and ends with the same status. `name`: of
     claim()."""
@@ -96,6 +107,8 @@ def enter(name, after=lambda status: None):
     child = os.fork()
     if child == 0:
         _call('prctl', DEATH_SIGNAL, signal.SIGKILL, 0, 0, 0)
+        for kind, file in (('mount', 'mnt'), ('net', 'net')):
+            _outer[kind] = os.open(f'/proc/self/ns/{file}', os.O_RDONLY)
         _call('unshare', NEW_MOUNTS | NEW_NETWORK)
         _call('mount', b'none', b'/', None, RECURSIVE | PRIVATE, None)
         _call('mount', b'proc', b'/proc', b'proc', 0, None)
