@@ -9,6 +9,7 @@ Cluster.close() undoes everything and is safe to call at any moment and more tha
 import base64
 import ctypes
 import fcntl
+import http.client
 import itertools
 import json
 import os
@@ -24,12 +25,14 @@ from typing import Any
 from checks import TIMEOUT_FACTOR, until
 
 NATIVE, KINESIS, ADMIN, KAFKA = 4570, 4567, 4571, 9092  # ports, the same on each node
-CLIENT = '10.77.0.100'
+SUBNET, HARNESS_MACHINE = '10.77.0', 100
+CLIENT = f'{SUBNET}.{HARNESS_MACHINE}'
 SHUTDOWN, NO_LOG_FLUSH = 0x8004587D, 2  # ioctl _IOR('X', 125, u32) of ext4 and xfs: the file system stops at once and its log is not written out
 MKFS = {'ext4': ['mkfs.ext4', '-q', '-F', '-E', 'lazy_itable_init=0,nodiscard'], 'xfs': ['mkfs.xfs', '-q', '-f', '-K']}
 LONG = ('--from', '1990-01-01T00:00:00Z', '--days', 36500)  # of certificates
 STALL_S = 0.25  # a sync that takes longer is a stall of the machine
 DISK_MIB = 512  # of each node's file system; the smallest that mkfs.xfs takes is 300; the file is sparse
+BAD_SETTING = 2  # an exit status of sluiced
 ZONES = ('a', 'b', 'c')
 DISK_FACTORS = (2, 4, 2, 6)  # the disk sizes in a cluster with zones, in turn
 SPARE_MACHINE = 128  # node N runs on machine N or on machine N + SPARE_MACHINE
@@ -83,7 +86,7 @@ class Node:
         self.cluster, self.number, self.fs = cluster, number, fs
         self.machine = machine or number
         self.zone = zone or (ZONES[(number - 1) % len(ZONES)] if 'zones' in cluster.needs else None)
-        self.address = f'10.77.0.{self.machine}'
+        self.address = f'{cluster.subnet}.{self.machine}'
         self.netns = self.link = f'n{self.machine}'
         self.home = os.path.join(cluster.folder, f'node-{self.machine}')
         self.mount = os.path.join(self.home, 'disk')
@@ -210,8 +213,14 @@ class Node:
         try:
             with urllib.request.urlopen(f'{self.cluster.credentials.scheme}://{self.address}:{ADMIN}/health/ready', timeout=2, context=self.cluster.credentials.context) as answer:
                 return answer.status == 200
-        except OSError:
+        except (OSError, http.client.HTTPException):
             return False
+
+    def has_started(self):
+        """Returns is_ready(). Raises HarnessError if the node has refused its settings."""
+        if self.ends and self.ends[-1].code == BAD_SETTING:
+            raise HarnessError(f'node {self.number} cannot start: {self.ends[-1].text}')
+        return self.is_ready()
 
     def counter(self, name):
         """Returns the value of a metric without labels."""
@@ -362,7 +371,8 @@ class Credentials:
         name = self.file(f'node-{node.number}')
         if not os.path.exists(f'{name}.pem'):
             machines = node.number, node.number + SPARE_MACHINE
-            hosts = [f'10.77.0.{m ^ bit}' for m in machines for bit in (0, MOVED_ADDRESS)]
+            hosts = [f'{self.cluster.subnet}.{m ^ bit}' for m in machines for bit in (0, MOVED_ADDRESS)]
+            hosts.append(self.cluster.address)  # for a load balancer
             if self.cluster.conditions:
                 hosts += map(self.cluster.conditions.host_name, machines)
             self.cert('node', self.folder, node.number, ','.join(hosts), *LONG)
@@ -373,11 +383,13 @@ class Credentials:
 class Cluster:
     """nodes: list of Node. Names of targets are resolved by pick()."""
 
-    def __init__(self, folder, programs, nodes=3, fs='ext4', settings=None, needs=(), seed=1, name='sluice-jepsen.x', stream='jepsen', disk_mib=DISK_MIB):
+    def __init__(self, folder, programs, nodes=3, fs='ext4', settings=None, needs=(), seed=1, name='sluice-jepsen.x', stream='jepsen', disk_mib=DISK_MIB,
+                 subnet=SUBNET):
         """programs: the build folder. fs: one name, or one per node in turn. needs: what the chosen faults need (Fault.needs).
         name: of world.claim(); names of cgroups begin with it, and are removed with the run."""
         self.folder, self.programs, self.settings = os.path.abspath(folder), programs, settings or {}
         self.needs, self.seed, self.name, self.stream, self.disk_mib = set(needs), seed, name, stream, disk_mib
+        self.subnet, self.address = subnet, f'{subnet}.{HARNESS_MACHINE}'
         self.switch = None  # switch.Switch if a fault needs it
         self.conditions: Any = None  # conditions.Conditions in a cluster with zones
         self.credentials = Credentials(self)
@@ -401,7 +413,7 @@ class Cluster:
         resource.setrlimit(resource.RLIMIT_NOFILE, (hard, hard))
         command('ip', 'link', 'set', 'lo', 'up')
         command('ip', 'link', 'add', 'br0', 'type', 'bridge')
-        command('ip', 'address', 'add', f'{CLIENT}/24', 'dev', 'br0')
+        command('ip', 'address', 'add', f'{self.address}/24', 'dev', 'br0')
         command('ip', 'link', 'set', 'br0', 'up')
         self.credentials.make()
         if 'zones' in self.needs:
@@ -422,7 +434,7 @@ class Cluster:
         threading.Thread(target=self._watch, daemon=True).start()
         threading.Thread(target=self._probe, daemon=True).start()
         for node in self.nodes:
-            node.wait_ready()
+            wait_until(f'node {node.number} is ready', node.has_started, 180, 0.2 if node.zone else 0.03)
             if node.inject and node.inject.create.calls == 0:
                 raise HarnessError(f'the preloaded library is not in node {node.number}: its faults would strike nothing')
 

@@ -5,6 +5,7 @@ pytest loads it in every run, so it imports ``sluice`` only when a test uses the
 
 from __future__ import annotations
 
+import os
 from collections.abc import Iterator
 from typing import TYPE_CHECKING, Any
 
@@ -30,6 +31,9 @@ def sluice_dev(request: pytest.FixtureRequest) -> Iterator[DevCluster]:
     """
     from sluice.testing import DevCluster, DevClusterError
 
+    if "JEPSEN_SEED" in os.environ:
+        message = "the faults of jepsen/run do not reach the separate cluster of sluice_dev"
+        request.node.warn(pytest.PytestWarning(message))
     options: dict[str, Any] = {}
     for marker in request.node.iter_markers("sluice"):  # the closest one comes first, and prevails
         if marker.args:
