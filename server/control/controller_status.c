@@ -66,7 +66,8 @@ static bool behind(const struct actual_group *a, const struct map_replica *r)
 }
 
 /* A node that waits for its disk cannot open a new replica, long before it counts as stalled. A
- * stopping node opens none either. Their replicas count only if they respond to their leaders. */
+ * stopping node opens none either. Their replicas count only if they respond to their leaders. The
+ * same holds for a replica that has acknowledged nothing to its leader for a while. */
 static bool may_be_unopened(const struct controller *c, const struct actual_group *a,
                             const struct map_replica *r)
 {
@@ -75,15 +76,15 @@ static bool may_be_unopened(const struct controller *c, const struct actual_grou
     }
     const struct actual_node *n = actual_node(c, r->node);
     bool stopping = n != NULL && n->stopping;
-    if (!stopping && groups_node_delay_ms(c->o.groups, r->node) < OPEN_DELAY_MS) {
-        return false;
-    }
+    bool delayed = stopping || groups_node_delay_ms(c->o.groups, r->node) >= OPEN_DELAY_MS;
     for (unsigned i = 0; group_led(c, a) && i < a->n_peers; i++) {
         if (a->peers[i].raft_id == raft_id_make(r->node, r->generation)) {
-            return !a->peers[i].recent;
+            bool overdue =
+                a->peers[i].match_index == 0 && controller_now(c) - a->since_ms >= OPEN_DELAY_MS;
+            return (delayed || overdue) && !a->peers[i].recent;
         }
     }
-    return true;
+    return delayed;
 }
 
 /* A stalled node remains the controller's leader if no other voter can take over. */
