@@ -15,7 +15,8 @@ static bool is_outdated(uint64_t true_at, uint64_t requested_at)
 
 struct shard_counts {
     unsigned leaderless, under_replicated;
-    uint64_t example; /* one of these groups */
+    unsigned unavailable; /* omits the children of an undecided reshard, whose parents serve */
+    uint64_t example;     /* one of these groups */
 };
 
 static struct shard_counts count_unhealthy(const struct operation *op, uint64_t requested_at)
@@ -28,6 +29,7 @@ static struct shard_counts count_unhealthy(const struct operation *op, uint64_t 
             bool leaderless = is_outdated(op->groups[group].led_at, requested_at);
             bool under = is_outdated(op->groups[group].replicated_at, requested_at);
             counts.leaderless += leaderless;
+            counts.unavailable += leaderless && !map->streams[i].shards[k].coming;
             counts.under_replicated += under;
             counts.example = leaderless || under ? group : counts.example;
         }
@@ -118,9 +120,10 @@ void check_verdicts(struct operation *op, uint64_t requested_at, unsigned stop,
     }
     struct shard_counts truth = count_unhealthy(op, requested_at);
     Sluice__ClusterCheckReply__Status best = SLUICE__CLUSTER_CHECK_REPLY__STATUS__HEALTHY;
-    if (truth.leaderless > 0) {
+    if (truth.unavailable > 0) {
         best = SLUICE__CLUSTER_CHECK_REPLY__STATUS__UNAVAILABLE;
-    } else if (truth.under_replicated > 0 || member_is_down(op, map, requested_at)) {
+    } else if (truth.leaderless > 0 || truth.under_replicated > 0 ||
+               member_is_down(op, map, requested_at)) {
         best = SLUICE__CLUSTER_CHECK_REPLY__STATUS__DEGRADED;
     }
     if (reply->status < best) {
