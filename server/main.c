@@ -20,6 +20,7 @@
 #include "server/node/heap_trim.h"
 #include "server/node/manual.h"
 #include "server/node/node.h"
+#include "server/node/node_faults.h"
 #include "server/node/sandbox.h"
 #include "server/tiering/salvage/salvage.h"
 #include "server/settings.h"
@@ -266,6 +267,8 @@ int main(int argc, char **argv)
     if (argc == 3 && strcmp(argv[1], "--manual") == 0) {
         return manual_print(argv[2]);
     }
+    bool with_faults = argc > 1 && strcmp(argv[argc - 1], FAULT_BOARD_FLAG) == 0;
+    argc -= with_faults;
     struct salvage_options salvage = {.run = env_uv_run};
     const char *usage = salvage_parse_options(&salvage, &argc, argv);
     int rc = settings_load(&settings, argc, argv, environ, &wants_help, text);
@@ -289,6 +292,9 @@ int main(int argc, char **argv)
     }
     signal(SIGHUP, SIG_IGN); /* until the node runs: it reads its certificates at the start anyway */
     signal(SIGTTOU, SIG_IGN); /* a job in the background goes on when it writes to a terminal that wants none of that */
+    if (rc == 0 && with_faults && !faults_attach(&settings, text)) {
+        rc = SLUICE_E_INVALID;
+    }
     if (rc == 0 && settings.sandbox) {
         sandbox_prepare();
     }

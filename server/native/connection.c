@@ -13,6 +13,7 @@
 #include "proto/util/err.h"
 #include "server/access/access.h"
 #include "server/access/person.h"
+#include "server/lane/faults.h"
 #include "server/shard/shard.h"
 #include "sluice.pb-c.h"
 #include "storage/tls/env_tls_conn.h"
@@ -134,6 +135,10 @@ void connection_send(struct request *r)
     if (r->silent) {
         request_free(r);
         return;
+    }
+    if (faults_enabled() && r->kind == FRAME_PUT && r->code == 0 && !r->from_front &&
+        fault_applies(l, r->caller, r->stream_id) && fault_hit_once(FAULT_LOSE_RESPONSE)) {
+        connection_close(c);
     }
     if (r->kind == FRAME_FETCH && r->body_len > 0 && !request_still_allowed(r)) {
         withhold(r);

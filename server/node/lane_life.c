@@ -27,6 +27,7 @@
 #include "server/node/lane_forget.h"
 #include "server/node/lane_watch.h"
 #include "server/node/node_config.h"
+#include "server/node/node_faults.h"
 #include "server/node/node_impl.h"
 #include "server/node/node_membership.h"
 #include "server/oidc/sign_on.h"
@@ -316,6 +317,9 @@ static void tick(struct env_timer *t)
         lane_forget_deleted(l);
     }
     tier_tick(l, retention);
+    if (faults_enabled()) {
+        faults_tick(l);
+    }
     if (l->ticks % (APPLICATION_TICK_MS / LANE_TICK_MS) == 0 && !l->closing) {
         application_tick(l);
         kafka_coordinators_tick(l);

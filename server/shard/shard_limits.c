@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "proto/base.h"
+#include "server/lane/faults.h"
 #include "server/shard/heat.h"
 #include "server/shard/shard.h"
 #include "server/shard/shard_settings.h"
@@ -62,6 +63,11 @@ bool shard_shared_read_ok(struct shard *s, struct request *r, struct quota *call
     if (!s->ready || s->phase != SHARD_RUNNING) {
         shard_not_leader(s, r);
         return false;
+    }
+    if (faults_enabled() && calls == &s->read_calls &&
+        fault_applies(s->lane, r->caller, r->stream_id) &&
+        fault_hit_during(s->lane, FAULT_THROTTLE_READS, FAULT_THROTTLE_MS)) {
+        return throttled(s, r, "fetches", calls->rate, FAULT_THROTTLE_MS);
     }
     if (!shard_limited(s)) {
         return true;

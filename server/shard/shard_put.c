@@ -15,6 +15,7 @@
 #include "server/lane/intake.h"
 #include "server/shard/heat.h"
 #include "server/shard/shard.h"
+#include "server/shard/shard_faults.h"
 #include "server/shard/shard_put_kafka.h"
 #include "server/shard/shard_quota.h"
 #include "server/shard/shard_transactions.h"
@@ -406,6 +407,12 @@ static bool step_put(struct shard *s, struct request *r)
     }
     if (s->lane->map != NULL && s->lane->map->has_excess && refused_by_storage_quota(s, r)) {
         return true;
+    }
+    if (faults_enabled() && fault_applies(s->lane, r->caller, r->stream_id)) {
+        bool held = shard_fault_holds(s, r);
+        if (held || shard_fault_throttles(s, r)) {
+            return !held;
+        }
     }
     struct traffic_user *user = shard_quota_user(s, r);
     if (user != NULL && shard_quota_refuses(user, r)) {

@@ -14,6 +14,7 @@
 #include "server/aws/kinesis/kinesis_kcl.h"
 #include "server/aws/kinesis/kinesis_meters.h"
 #include "server/aws/kinesis/kinesis_text.h"
+#include "server/lane/faults.h"
 #include "server/lane/node_memory.h"
 #include "server/lane/traffic.h"
 
@@ -461,6 +462,11 @@ void kinesis_GetRecords(struct call *c)
     struct aws_iterator it;
     char message[AWS_TOKEN_MESSAGE_SIZE];
     enum aws_error e = aws_iterator_open(aws_member_text(c->input, AWS_M_ShardIterator), key, (int64_t)env_wall_ms(c->k->env), &it, message);
+    if (faults_enabled() && e == AWS_E_NONE && fault_applies(c->k->lane, &c->caller, it.stream) &&
+        fault_hit_since(c->k->lane, FAULT_EXPIRE_ITERATORS, (uint64_t)it.issued_ms)) {
+        e = aws_iterator_open(aws_member_text(c->input, AWS_M_ShardIterator), key,
+                              it.issued_ms + AWS_TOKEN_LIFE_MS + 1, &it, message);
+    }
     if (e == AWS_E_NONE && it.position != AWS_POSITION_OFFSET && it.position != AWS_POSITION_TRIM_HORIZON) {
         e = AWS_E_InvalidArgumentException; /* no such ones are given out */
         snprintf(message, sizeof message, "Invalid ShardIterator.");

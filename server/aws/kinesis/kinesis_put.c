@@ -11,6 +11,7 @@
 #include "server/aws/endpoint/call_pools.h"
 #include "server/aws/kinesis/kinesis_meters.h"
 #include "server/aws/kinesis/kinesis_put.h"
+#include "server/lane/faults.h"
 #include "server/lane/traffic.h"
 #include "server/state/stream_quota.h"
 #include "server/tiering/store/store_role.h"
@@ -281,6 +282,40 @@ static void measure(const struct put_call *p)
     kinesis_measured_put(k, p->stream_id, &m);
 }
 
+/* Refuses the first half of the records if that fault is due. */
+static void inject_throttling(struct put_call *p, const struct map_stream *s)
+{
+    struct kinesis *k = p->call->k;
+    if (!fault_applies(k->lane, &p->call->caller, s->id) ||
+        !fault_hit_during(k->lane, FAULT_THROTTLE_PUTS, FAULT_THROTTLE_MS)) {
+        return;
+    }
+    for (; p->next < (p->n + 1) / 2; p->next++) {
+        struct put_slot *slot = &p->slots[p->next];
+        struct aws_text key = key_of(&p->records[p->next]);
+        if (!slot->has_hash) {
+            hash_key_of(key.p, key.n, &slot->hash);
+        }
+        const struct map_shard *shard = cluster_map_route(s, &slot->hash);
+        slot->shard = shard != NULL ? shard->shard : 0;
+        slot->code = SLUICE_E_THROTTLED;
+    }
+    count_error(k, SLUICE_E_THROTTLED, p->next);
+}
+
+/* Returns true if the fault is due and the call has stored all of its records. A partial failure
+ * is reported, because one fault would otherwise hide another. */
+static bool loses_response(const struct put_call *p)
+{
+    for (uint32_t i = 0; i < p->n; i++) {
+        if (p->slots[i].code != 0) {
+            return false;
+        }
+    }
+    return fault_applies(p->call->k->lane, &p->call->caller, p->stream_id) &&
+           fault_hit_once(FAULT_LOSE_RESPONSE);
+}
+
 /* Everything is completed. */
 static void put_end(struct put_call *p)
 {
@@ -295,7 +330,10 @@ static void put_end(struct put_call *p)
     c->user = NULL;
     c->abandoned = NULL;
     put_producer_leave(p);
-    if (!c->gone) {
+    if (faults_enabled() && !c->gone && loses_response(p)) {
+        http_stream_reset(c->http);
+        call_streamed(c);
+    } else if (!c->gone) {
         p->answer(p);
     }
     call_release(c); /* p lies in its arena */
@@ -421,6 +459,9 @@ void put_begin(struct call *c, const struct map_stream *s, const struct aws_valu
     c->user = p;
     c->abandoned = put_abandoned;
     traffic_charge(traffic_of(c->k->lane, &c->caller), QUOTA_BYTES_IN, bytes);
+    if (faults_enabled()) {
+        inject_throttling(p, s);
+    }
     put_producer_use(p);
 }
 

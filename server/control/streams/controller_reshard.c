@@ -5,6 +5,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "server/lane/faults.h"
 #include "server/state/reshard_plan.h"
 #include "proto/unpack.h"
 #include "proto/util/err.h"
@@ -115,7 +116,7 @@ static int check_count(const struct map_stream *s, const Sluice__StreamReshard *
 
 static int check(const struct map_stream *s, const Sluice__StreamReshard *m, struct controller_entry *e, char *why, size_t size)
 {
-    if (s->on_demand) {
+    if (s->on_demand && !(faults_enabled() && fault_board->resharding)) {
         snprintf(why, size,
                  "stream %.64s is on demand: the cluster manages its shards automatically",
                  s->name);

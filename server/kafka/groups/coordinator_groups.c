@@ -2,6 +2,7 @@
 #include "server/kafka/groups/coordinator.h"
 #include "server/kafka/groups/coordinator_kind.h"
 #include "server/kafka/groups/events.h"
+#include "server/kafka/groups/group_faults.h"
 #include "server/kafka/groups/items.h"
 #include "server/kafka/groups/lag.h"
 #include "server/kafka/groups/offsets.h"
@@ -25,6 +26,7 @@ struct kafka_group_coordinator {
     struct kafka_group_participant participant;
     struct kafka_lag_run *lag; /* the periodic measurement */
     unsigned n_measuring;      /* queries that wait for their lag */
+    uint64_t fault_seen_ms;    /* for group_faults.h */
 };
 
 static struct kafka_group_coordinator *groups_of(struct kafka_coordinator *loop)
@@ -55,6 +57,7 @@ static bool load_groups(struct kafka_coordinator *loop, const char *account,
     t->report = kafka_event_log_report;
     t->report_arg = &c->events;
     t->pools = &c->pools;
+    c->fault_seen_ms = faults_enabled() ? fault_board->began_ms[FAULT_REBALANCE] : 0;
     loop->finished = &t->finished;
     loop->deadline_ms = &t->deadline_ms;
     return kafka_groups_load(t, next, arg);
@@ -218,6 +221,9 @@ static void apply_group_request(struct kafka_coordinator_request *q)
     if (q->message->step != NULL) {
         kafka_participant_end(&groups_of(q->coordinator)->participant, t, q);
         return;
+    }
+    if (faults_enabled()) {
+        kafka_groups_inject_rebalance(t, l, &groups_of(q->coordinator)->fault_seen_ms);
     }
     kafka_participant_close_join(q);
     q->op.access_version = l->access != NULL ? access_version(l->access) : 0;

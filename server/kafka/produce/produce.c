@@ -4,6 +4,7 @@
 #include "server/kafka/produce/writer.h"
 #include "server/kafka/topic_lookup.h"
 #include "server/kafka/transaction_access.h"
+#include "server/lane/faults.h"
 #include "server/state/map_partitions.h"
 
 enum {
@@ -22,7 +23,7 @@ struct kafka_produce {
     struct kafka_topic *topics;
     uint64_t arrived_ms;
     size_t pending;      /* writes, plus one until all have been started */
-    const char *failure; /* with acks=0, why the connection must be closed */
+    const char *failure; /* why the connection must be closed without a response */
     bool transaction_checked;
     struct kafka_refusal transaction_refusal; /* applies to all transactional batches */
 };
@@ -44,7 +45,7 @@ static void finish_if_last(struct kafka_produce *p)
     if (--p->pending > 0) {
         return;
     }
-    if (request->acks != ACKS_NONE) {
+    if (request->acks != ACKS_NONE && p->failure == NULL) {
         kafka_call_respond(p->call);
     } else if (p->failure != NULL) {
         kafka_call_close(p->call, p->failure); /* as in Kafka, the only signal for such a client */
@@ -93,6 +94,9 @@ static void write_done(struct kafka_write *write)
         report_refusal(p, write);
     } else {
         p->call->metrics->produce_records_total += write->batch.count;
+        if (faults_enabled() && write->wants_response && fault_hit_once(FAULT_LOSE_RESPONSE)) {
+            p->failure = "the fault lost-response was injected";
+        }
     }
     finish_if_last(p);
 }
