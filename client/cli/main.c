@@ -18,6 +18,7 @@
 #include "client/cli/backup/store_points.h"
 #include "client/cli/backup/store_verify.h"
 #include "client/cli/cluster/bug_report.h"
+#include "client/cli/dev/faults.h"
 #include "client/cli/jobs/job_options.h"
 #include "client/cli/jobs/log_group.h"
 #include "client/cli/streams/app_skip.h"
@@ -68,7 +69,7 @@ const struct cli_command *const cli_commands[] = {
     &cli_policy_set, &cli_policy_list, &cli_policy_show, &cli_policy_delete, &cli_policy_attach, &cli_policy_detach,
     &cli_login_command, &cli_logout_command,
     &cli_audit_show, &cli_audit_verify,
-    &cli_dev_command,
+    &cli_dev_command, &cli_dev_fault_command,
     &cli_cluster_status, &cli_cluster_check, &cli_cluster_rebalance, &cli_cluster_backup, &cli_cluster_restore,
     &cli_cluster_config, &cli_cluster_config_set, &cli_cluster_config_unset,
     &cli_cluster_hold, &cli_cluster_release, &cli_cluster_report,
@@ -345,6 +346,10 @@ static int help(char **words, int n)
     const struct cli_command *k = command_find(words, n, &used);
     if (k != NULL) {
         cli_help_command(k, stdout);
+        if (k == &cli_dev_command) {
+            puts("\nSee also:");
+            cli_help_line(&cli_dev_fault_command, stdout);
+        }
         return CLI_DONE;
     }
     return cli_help_group(words[0], stdout) ? CLI_DONE : no_command(&(struct cli){0}, words, n);

@@ -16,12 +16,13 @@ enum {
     STOP_TIMEOUT_S = 30, /* a worker may take 20 s to finish its writes */
     LOG_TAIL_LINES = 20,
     LOG_TAIL_SIZE = 4096,
-    EXIT_NOT_STARTED = 127
+    EXIT_NOT_STARTED = 127,
+    EXIT_SIGNAL_BASE = 128
 };
 
 void dev_children_init(struct dev_children *c, const char *log_directory)
 {
-    *c = (struct dev_children){.log_directory = log_directory};
+    *c = (struct dev_children){.log_directory = log_directory, .status = CLI_FAILED};
     sigemptyset(&c->signals);
     sigaddset(&c->signals, SIGINT);
     sigaddset(&c->signals, SIGTERM);
@@ -42,11 +43,25 @@ void dev_children_watch_parent(struct dev_children *c)
     prctl(PR_SET_PDEATHSIG, SIGCHLD);
 }
 
-/* Returns the next signal, or -1 if none arrives within `ms`. */
+/* Returns the next signal, or -1 if none arrives within `ms` or if it is for the command. */
 static int signal_wait(const struct dev_children *c, unsigned ms)
 {
     const struct timespec timeout = {.tv_sec = ms / 1000, .tv_nsec = (long)(ms % 1000) * 1000000};
-    return sigtimedwait(&c->signals, NULL, &timeout);
+    siginfo_t info;
+    int received = sigtimedwait(&c->signals, &info, &timeout);
+    if (c->command == 0 || received < 0 || received == SIGCHLD) {
+        return received;
+    }
+    if (info.si_code != SI_KERNEL || received == SIGHUP) { /* Ctrl-C has already reached it */
+        kill(c->command, received);
+    }
+    return -1;
+}
+
+int dev_exit_status(int wait_status)
+{
+    return WIFSIGNALED(wait_status) ? EXIT_SIGNAL_BASE + WTERMSIG(wait_status)
+                                    : WEXITSTATUS(wait_status);
 }
 
 /* ---- starting ---- */
@@ -62,7 +77,11 @@ static _Noreturn void child_main(const struct dev_child_options *o, pid_t parent
     if (null_fd < 0 || dup2(null_fd, STDIN_FILENO) < 0 || dup2(null_fd, STDOUT_FILENO) < 0) {
         _exit(EXIT_NOT_STARTED);
     }
-    closefrom(STDERR_FILENO + 1);
+    if (o->fd != 0 &&
+        (dup2(o->fd, DEV_INHERITED_FD) < 0 || fcntl(DEV_INHERITED_FD, F_SETFD, 0) != 0)) {
+        _exit(EXIT_NOT_STARTED);
+    }
+    closefrom(DEV_INHERITED_FD + (o->fd != 0));
     sigset_t none;
     sigemptyset(&none);
     signal(SIGTERM, SIG_DFL);
@@ -88,13 +107,14 @@ static pid_t child_fork(const struct dev_child_options *o, int error_fd)
 
 bool dev_children_start(struct dev_children *c, const struct dev_child_options *o)
 {
-    sluice_assert(c->n < DEV_CHILDREN_MAX);
-    struct dev_child *child = &c->all[c->n];
+    bool is_new = o->replaces == NULL;
+    sluice_assert(!is_new || c->n < DEV_CHILDREN_MAX);
+    struct dev_child *child = is_new ? &c->all[c->n] : o->replaces;
     *child = (struct dev_child){.title = o->title, .essential = o->essential};
     char previous[PATH_MAX + 2];
     snprintf(child->log, sizeof child->log, "%s/%s", c->log_directory, o->log);
     snprintf(previous, sizeof previous, "%s.1", child->log);
-    int fd = rename(child->log, previous) == 0 || errno == ENOENT
+    int fd = !is_new || rename(child->log, previous) == 0 || errno == ENOENT
                  ? open(child->log, O_WRONLY | O_CREAT | O_APPEND | O_CLOEXEC, 0600)
                  : -1;
     if (fd < 0) {
@@ -104,11 +124,24 @@ bool dev_children_start(struct dev_children *c, const struct dev_child_options *
     child->pid = child_fork(o, fd);
     if (child->pid < 0) {
         cli_error("cannot start %s: %s", o->title, strerror(errno));
+        child->pid = 0;
     } else {
-        c->n++;
+        c->n += is_new;
     }
     close(fd);
     return child->pid > 0;
+}
+
+void dev_child_interrupt(struct dev_child *child, int signal_number)
+{
+    if (child->pid == 0) {
+        return;
+    }
+    child->exit_expected = signal_number != SIGSTOP;
+    kill(child->pid, signal_number);
+    if (signal_number != SIGTERM) {
+        waitid(P_PID, (id_t)child->pid, &(siginfo_t){0}, WEXITED | WSTOPPED | WNOWAIT);
+    }
 }
 
 /* ---- watching ---- */
@@ -161,13 +194,24 @@ static void child_report_exit(const struct dev_children *c, const struct dev_chi
 bool dev_children_wait(struct dev_children *c, unsigned ms)
 {
     int received = c->stop_requested || c->failed ? -1 : signal_wait(c, ms);
-    c->stop_requested |= received > 0 && received != SIGCHLD;
+    int status;
+    if (received > 0 && received != SIGCHLD) {
+        c->stop_requested = true;
+        c->status = EXIT_SIGNAL_BASE + received;
+    } else if (c->command != 0 && !c->failed && waitpid(c->command, &status, WNOHANG) > 0) {
+        c->stop_requested = true;
+        c->status = dev_exit_status(status);
+        c->command = 0;
+    }
     c->stop_requested |= c->parent != 0 && getppid() != c->parent;
     for (unsigned i = 0; i < c->n && !c->stop_requested && !c->failed; i++) {
         struct dev_child *child = &c->all[i];
-        int status;
         if (child->pid != 0 && waitpid(child->pid, &status, WNOHANG) == child->pid) {
             child->pid = 0;
+            bool crashed = status != 0 && dev_exit_status(status) != EXIT_SIGNAL_BASE + SIGKILL;
+            if (child->exit_expected && !crashed) {
+                continue;
+            }
             c->failed = child->essential;
             child_report_exit(c, child, status);
         }
@@ -255,8 +299,14 @@ static bool child_terminate(const struct dev_children *c, const struct dev_child
 
 void dev_children_stop(struct dev_children *c)
 {
+    if (c->command != 0) {
+        kill(c->command, DEV_CANCEL_SIGNAL);
+        kill(c->command, SIGCONT);
+        waitpid(c->command, NULL, 0);
+        c->command = 0;
+    }
     /* Without the node, the other children would only wait for their requests to time out. */
-    bool at_once = c->temporary || (c->n > 0 && c->all[0].pid == 0);
+    bool at_once = c->temporary || c->kill_at_stop || (c->n > 0 && c->all[0].pid == 0);
     while (c->n > 0) {
         const struct dev_child *child = &c->all[--c->n];
         if (child->pid != 0 && (at_once || !child_terminate(c, child, &at_once))) {

@@ -12,7 +12,8 @@
 
 #include "proto/util/err.h"
 
-enum { DEV_CHILDREN_MAX = 4 };
+enum { DEV_CHILDREN_MAX = 8, DEV_INHERITED_FD = 3 };
+enum { DEV_CANCEL_SIGNAL = SIGALRM }; /* makes dev_children.command kill the user's processes */
 
 struct dev_child_options {
     const char *title;       /* in messages: "the node" */
@@ -21,12 +22,15 @@ struct dev_child_options {
     const char *const *argv; /* the program's path and arguments; NULL: call `run` instead */
     int (*run)(void *user);  /* returns the exit status */
     void *user;
+    int fd;                     /* becomes its DEV_INHERITED_FD; 0: none */
+    struct dev_child *replaces; /* an exited child, whose entry and log it continues; or NULL */
 };
 
 struct dev_child {
     const char *title;
     char log[PATH_MAX];
     bool essential;
+    bool exit_expected;
     pid_t pid; /* 0 once it has exited */
 };
 
@@ -39,6 +43,11 @@ struct dev_children {
     bool temporary;      /* the logs and the data are deleted at exit */
     bool stop_requested; /* by SIGINT, SIGTERM or SIGHUP, or by the parent's exit */
     bool failed;         /* an essential child has exited, and the error has been printed */
+    bool kill_at_stop;   /* an orderly stop would only wait for timeouts */
+    /* Runs the user's command (command.c); 0: none. Signals are forwarded to it, and its exit is a
+     * request to stop. */
+    pid_t command;
+    int status; /* as in a shell: of the command, or for the signal that preceded it */
 };
 
 /* Blocks the signals that the other functions wait for. `log_directory` is not copied. */
@@ -48,6 +57,11 @@ void dev_children_watch_parent(struct dev_children *c);
 /* Starts a child, and keeps its previous log with the suffix ".1". Prints an error and returns
  * false on failure. */
 bool dev_children_start(struct dev_children *c, const struct dev_child_options *o);
+/* Sends SIGTERM, or sends SIGKILL or SIGSTOP and waits for the effect. The resulting exit is not a
+ * failure. */
+void dev_child_interrupt(struct dev_child *child, int signal_number);
+/* Converts a status from waitpid() to a shell's exit status. */
+int dev_exit_status(int wait_status);
 /* Waits for up to `ms`, and reports children that exit. Returns false if the caller should stop. */
 bool dev_children_wait(struct dev_children *c, unsigned ms);
 /* Runs a short command and returns its exit status, with the first line of its standard error in

@@ -1,14 +1,15 @@
-/* dev.c: `sluice dev` runs a node and a worker for development until it is interrupted. */
+/* dev.c: `sluice dev` runs a local cluster until it is interrupted, or until its command exits. */
 #include <errno.h>
 #include <stdlib.h>
 #include <unistd.h>
 
-#include "client/cli/dev/cluster.h"
+#include "client/cli/dev/command.h"
 #include "client/cli/dev/demo.h"
+#include "client/cli/dev/faults.h"
 #include "client/cli/dev/temporary.h"
 #include "client/common/program_path.h"
 
-enum { IDLE_MS = 60000 };
+enum { IDLE_MS = 60000, NODE_PORT_STEP = 10 };
 
 /* ---- checks before the start ---- */
 
@@ -30,6 +31,25 @@ static bool reserve_ports(struct dev_cluster *d)
         }
     }
     return true;
+}
+
+/* With several nodes, the URLs belong to load balancers. Other clients connect to each node, so
+ * those ports are predictable if possible, and a container can publish them. */
+static bool reserve_node_port(struct dev_cluster *d, unsigned index, enum dev_port i)
+{
+    const struct dev_options *o = &d->options;
+    bool balanced = d->n_nodes > 1 && (i == DEV_PORT_KINESIS || i == DEV_PORT_CONSOLE);
+    uint16_t *port = &d->nodes[index].ports[i];
+    *port = d->ports[i];
+    if (*port == 0 || (index == 0 && !balanced)) {
+        return true;
+    }
+    *port = (uint16_t)min_u64(*port + index * NODE_PORT_STEP, UINT16_MAX);
+    if (!balanced && o->ports[i].number != 0 && dev_port_reserve(&o->bind, port, NULL)) {
+        return true;
+    }
+    *port = 0;
+    return dev_port_reserve(&o->bind, port, o->ports[i].name);
 }
 
 static bool find_program(const char *name, const char *package, char path[PATH_MAX],
@@ -110,7 +130,13 @@ static bool check_host(struct dev_cluster *d)
     if ((!o->temporary && !dev_directory_check_unused(o->directory)) || !reserve_ports(d)) {
         return false;
     }
-    d->cli->endpoints = dev_address(d, o->bind.local, DEV_PORT_NATIVE, d->endpoint);
+    d->n_nodes = o->faults != NULL ? FAULT_NODES : 1;
+    for (unsigned i = 0; i < d->n_nodes * DEV_PORTS; i++) {
+        if (!reserve_node_port(d, i / DEV_PORTS, i % DEV_PORTS)) {
+            return false;
+        }
+    }
+    d->cli->endpoints = dev_address_list(d, o->bind.local, DEV_PORT_NATIVE, d->endpoint);
     d->is_default_endpoint = dev_environment_reset(d->endpoint);
     return check_jobs(d);
 }
@@ -170,7 +196,8 @@ static bool start_worker(struct dev_cluster *d)
 
 static bool start_cluster(struct dev_cluster *d, const char *directory)
 {
-    if (!dev_directory_open(&d->directory, directory)) {
+    if (!dev_directory_open(&d->directory, directory) ||
+        (d->options.faults != NULL && !dev_faults_open(d))) {
         return false;
     }
     choose_region(d);
@@ -181,31 +208,51 @@ static bool start_cluster(struct dev_cluster *d, const char *directory)
 
 /* ---- the command ---- */
 
+static void serve(struct dev_cluster *d)
+{
+    if (d->faults != NULL) {
+        dev_schedule_begin(d);
+    }
+    if (!dev_report(d) || (d->cli->program != NULL && !dev_command_start(d))) {
+        return;
+    }
+    if (d->faults != NULL) {
+        dev_schedule_run(d);
+    }
+    while (dev_children_wait(&d->children, IDLE_MS)) {
+    }
+}
+
 static int supervise(struct dev_cluster *d)
 {
     const struct dev_options *o = &d->options;
     struct dev_temporary temporary = {0};
     dev_children_init(&d->children, d->directory.logs);
     d->children.temporary = o->temporary;
+    d->children.kill_at_stop = o->faults != NULL;
     if (o->exit_with_parent) {
         dev_children_watch_parent(&d->children);
     }
     if (check_host(d) && (!o->temporary || dev_temporary_create(&temporary)) &&
-        start_cluster(d, o->temporary ? temporary.path : o->directory) && dev_report(d)) {
-        while (dev_children_wait(&d->children, IDLE_MS)) {
-        }
+        start_cluster(d, o->temporary ? temporary.path : o->directory)) {
+        serve(d);
     }
     dev_directory_clear_ready(&d->directory);
     dev_children_stop(&d->children);
     dev_temporary_delete(&temporary);
+    dev_faults_close(d);
+    if (d->cli->program != NULL) {
+        return d->children.status;
+    }
     return d->children.stop_requested ? CLI_DONE : CLI_FAILED;
 }
 
 static int run_dev(struct cli *c)
 {
-    struct dev_cluster d = {.cli = c};
+    struct dev_cluster d = {.cli = c, .environment = dev_environment_copy()};
     int status = dev_options_parse(c, &d.options) ? supervise(&d) : CLI_USAGE;
     dev_options_free(&d.options);
+    free(d.environment);
     c->endpoints = NULL;
     return status;
 }
@@ -213,7 +260,7 @@ static int run_dev(struct cli *c)
 const struct cli_command cli_dev_command = {
     "dev",
     NULL,
-    "",
+    "[-- COMMAND...]",
     0,
     0,
     "Run a local cluster for development and tests. The command starts one node, its web console "
@@ -221,13 +268,19 @@ const struct cli_command cli_dev_command = {
     "Ctrl-C. Data is kept between runs. With -o json, it prints one line with the addresses when "
     "everything is ready. Each option with a value is also a variable, such as SLUICE_DEV_STREAM; "
     "separate repeated values with spaces. The command ignores --endpoint and all other SLUICE_ "
-    "variables except SLUICE_REGION and SLUICE_DUCKDB.",
+    "variables except SLUICE_REGION and SLUICE_DUCKDB. With COMMAND, it runs that command with "
+    "the clients' variables set and exits with its status; the ports then default to free ones, "
+    "and the directory to a temporary one.",
     {{"demo", NULL, "add an hour of sample traffic, a query, a delivery and an application"},
      {"dir", "DIR", "directory for data, logs and delivered files (default: ./sluice-dev)"},
      {"temporary", NULL, "use a new directory in TMPDIR, and delete it at exit"},
      {"exit-with-parent", NULL, "stop when the process that started the command exits"},
      {"stream", "NAME[:SHARDS]", "create a stream unless it exists; may be repeated"},
      {"set", "NAME=VALUE", "give the node a setting (see sluiced --help); may be repeated"},
+     {"faults", "LIST",
+      "run three nodes and inject these faults: " DEV_FAULT_NAMES "; or all; or manual, for only "
+      "those of 'sluice dev fault'"},
+     {"seed", "N", "seed for the schedule of faults (default: a new one, which is printed)"},
      {"region", "REGION",
       "region in ARNs (default: SLUICE_REGION, that of the directory's previous run, AWS_REGION, "
       "AWS_DEFAULT_REGION or us-east-1)"},

@@ -71,7 +71,7 @@ bool dev_directory_check_unused(const char *path)
     return fd >= 0 || errno == ENOENT || report_directory_error(path);
 }
 
-static bool subdirectory_create(char path[DEV_PATH_MAX], const char *root, const char *name)
+bool dev_subdirectory_create(char path[DEV_PATH_MAX], const char *root, const char *name)
 {
     snprintf(path, DEV_PATH_MAX, "%.*s/%.12s", DEV_ROOT_MAX, root, name);
     return (directory_create(path) && access(path, W_OK | X_OK) == 0) ||
@@ -110,11 +110,11 @@ bool dev_directory_open(struct dev_directory *d, const char *path)
     memcpy(d->root, root, strlen(root) + 1);
     dev_directory_clear_ready(d);
     region_load(d);
-    return subdirectory_create(d->data, root, "node-data") &&
-           subdirectory_create(d->logs, root, "logs") &&
-           subdirectory_create(d->files, root, "files") &&
-           subdirectory_create(d->functions, root, "worker-cache") &&
-           subdirectory_create(d->runtimes, root, "runtimes");
+    return dev_subdirectory_create(d->data, root, "node-data") &&
+           dev_subdirectory_create(d->logs, root, "logs") &&
+           dev_subdirectory_create(d->files, root, "files") &&
+           dev_subdirectory_create(d->functions, root, "worker-cache") &&
+           dev_subdirectory_create(d->runtimes, root, "runtimes");
 }
 
 bool dev_directory_store(const struct dev_directory *d, const char *name, const char *line)
@@ -237,6 +237,32 @@ bool dev_port_reserve(const struct dev_host *host, uint16_t *port, const char *o
         close(fd);
     }
     return false;
+}
+
+int dev_port_listen(const struct dev_host *host, uint16_t port, const char *option)
+{
+    int fd = socket(host->address.any.sa_family, SOCK_STREAM | SOCK_CLOEXEC, 0);
+    if (fd >= 0 && port_bind(fd, host, &port) && listen(fd, SOMAXCONN) == 0) {
+        return fd;
+    }
+    report_port_error(host, port, option);
+    if (fd >= 0) {
+        close(fd);
+    }
+    return -1;
+}
+
+int dev_port_connect(const struct dev_host *host, uint16_t port)
+{
+    union dev_socket_address address = host->address; /* a wildcard stands for loopback */
+    *(address.any.sa_family == AF_INET ? &address.v4.sin_port : &address.v6.sin6_port) =
+        htons(port);
+    int fd = socket(address.any.sa_family, SOCK_STREAM | SOCK_CLOEXEC, 0);
+    if (fd >= 0 && connect(fd, &address.any, sizeof address) != 0) {
+        close(fd);
+        return -1;
+    }
+    return fd;
 }
 
 /* ---- the environment ---- */

@@ -31,6 +31,8 @@ struct dev_directory {
 
 /* Creates the directory and its subdirectories, and locks it until this process exits. */
 bool dev_directory_open(struct dev_directory *d, const char *path);
+/* Creates a subdirectory, whose name has at most 12 characters, and writes its path. */
+bool dev_subdirectory_create(char path[DEV_PATH_MAX], const char *root, const char *name);
 /* Checks, without creating anything, that no other `sluice dev` has locked the directory. */
 bool dev_directory_check_unused(const char *path);
 /* Atomically replaces a file in the directory with one line. */
@@ -56,6 +58,10 @@ bool dev_host_parse(const char *text, struct dev_host *out);
 /* Reserves a port for the node until this process exits. If *port is 0, sets it to a free one.
  * `option` is the option that selects another port; if it is NULL, nothing is printed. */
 bool dev_port_reserve(const struct dev_host *host, uint16_t *port, const char *option);
+/* Returns a socket that listens on a reserved port, or -1 after printing an error. */
+int dev_port_listen(const struct dev_host *host, uint16_t port, const char *option);
+/* Returns a connection to a port of this machine, or -1. Prints nothing. */
+int dev_port_connect(const struct dev_host *host, uint16_t port);
 
 /* Returns the value of an environment variable, or `otherwise` if it is unset or empty. */
 const char *dev_variable(const char *name, const char *otherwise);

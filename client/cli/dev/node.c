@@ -1,18 +1,35 @@
-/* node.c: starts the node of `sluice dev`. */
+/* node.c: starts the nodes of `sluice dev`. */
 #include <stdarg.h>
 #include <stdlib.h>
 
-#include "client/cli/dev/cluster.h"
+#include "client/cli/dev/faults.h"
 #include "client/remote/http.h"
+#include "proto/util/strbuf.h"
 
-enum { READY_POLL_MS = 20, READY_NOTICE_MS = 10000, OWN_FLAGS_MAX = 12, FLAG_SIZE = 2048 };
+enum { READY_POLL_MS = 20, READY_NOTICE_MS = 10000, OWN_FLAGS_MAX = 16, FLAG_SIZE = 2048 };
+
+static const char *address_join(const char *host, uint16_t port, char out[DEV_ADDRESS_SIZE])
+{
+    out[0] = '\0';
+    if (port != 0) {
+        snprintf(out, DEV_ADDRESS_SIZE, "%s:%u", host, port);
+    }
+    return out;
+}
 
 const char *dev_address(const struct dev_cluster *d, const char *host, enum dev_port port,
                         char out[DEV_ADDRESS_SIZE])
 {
+    return address_join(host, d->ports[port], out);
+}
+
+const char *dev_address_list(const struct dev_cluster *d, const char *host, enum dev_port port,
+                             char out[DEV_ADDRESS_LIST_SIZE])
+{
+    struct strbuf list = strbuf_fixed(out, DEV_ADDRESS_LIST_SIZE);
     out[0] = '\0';
-    if (d->ports[port] != 0) {
-        snprintf(out, DEV_ADDRESS_SIZE, "%s:%u", host, d->ports[port]);
+    for (unsigned i = 0; d->ports[port] != 0 && i < d->n_nodes; i++) {
+        strbuf_printf(&list, "%s%s:%u", i > 0 ? "," : "", host, d->nodes[i].ports[port]);
     }
     return out;
 }
@@ -47,34 +64,45 @@ __attribute__((format(printf, 2, 3))) static void flag_add(struct node_flags *f,
     f->argv[f->n++] = f->own[f->n_own++];
 }
 
-static void flags_add_addresses(struct node_flags *f, struct dev_cluster *d)
+static void flags_add_addresses(struct node_flags *f, struct dev_cluster *d, const uint16_t *ports)
 {
     static const char *const settings[DEV_PORTS] = {"listen", "kinesis", "admin", "kafka"};
     const struct dev_options *o = &d->options;
     char address[DEV_ADDRESS_SIZE];
     for (enum dev_port i = 0; i < DEV_PORTS; i++) {
-        flag_add(f, "--%s=%s", settings[i], dev_address(d, o->bind.name, i, address));
+        flag_add(f, "--%s=%s", settings[i], address_join(o->bind.name, ports[i], address));
     }
     struct dev_listener given;
     if (!dev_options_listener(o, "kafka-advertised-listeners", "DEFAULT", &given)) {
-        flag_add(f, "--kafka-advertise=%s", dev_address(d, o->advertised, DEV_PORT_KAFKA, address));
+        flag_add(f, "--kafka-advertise=%s",
+                 address_join(o->advertised, ports[DEV_PORT_KAFKA], address));
     }
     /* The node refuses this setting if it has authentication without TLS. */
     if (dev_options_tls(o) || !dev_options_auth(o)) {
-        flag_add(f, "--cluster=%s=%s", dev_options_setting(o, "node-id", "1"),
-                 dev_address(d, o->advertised, DEV_PORT_NATIVE, d->advertised));
+        char others[DEV_ADDRESS_LIST_SIZE] = "";
+        struct strbuf list = strbuf_fixed(others, sizeof others);
+        for (unsigned i = 1; i < d->n_nodes; i++) {
+            strbuf_printf(&list, ",%u=%s:%u", i + 1, o->advertised,
+                          d->nodes[i].ports[DEV_PORT_NATIVE]);
+        }
+        flag_add(f, "--cluster=%s=%s%s", dev_options_setting(o, "node-id", "1"),
+                 dev_address(d, o->advertised, DEV_PORT_NATIVE, d->advertised), others);
     }
-    if (!o->bind.loopback && !dev_options_tls(o)) {
+    if ((!o->bind.loopback || d->n_nodes > 1) && !dev_options_tls(o)) {
         flag_add(f, "--tls=off");
     }
 }
 
-static void flags_fill(struct node_flags *f, struct dev_cluster *d)
+static void flags_fill(struct node_flags *f, struct dev_cluster *d, unsigned index)
 {
     const struct dev_options *o = &d->options;
     f->argv[f->n++] = d->node;
-    flag_add(f, "--data=%s", d->directory.data);
-    flags_add_addresses(f, d);
+    flag_add(f, "--data=%s", d->nodes[index].data);
+    flags_add_addresses(f, d, d->nodes[index].ports);
+    if (d->faults != NULL) {
+        flag_add(f, "--node-id=%u", index + 1);
+        flag_add(f, "--lanes=1"); /* the nodes share this machine's cores */
+    }
     for (unsigned i = 0; i < o->n_settings; i++) {
         f->argv[f->n++] = o->settings[i];
     }
@@ -85,14 +113,20 @@ static void flags_fill(struct node_flags *f, struct dev_cluster *d)
         flag_add(f, "--allowed-origins=%s,%s", dev_url(d, o->advertised, DEV_PORT_CONSOLE, console),
                  dev_options_setting(o, "allowed-origins", ""));
     }
+    if (d->faults != NULL) {
+        flag_add(f, FAULT_BOARD_FLAG);
+    }
 }
 
 /* ---- starting ---- */
 
-/* Returns true if the node's health check passes, and otherwise sets the reason. Waits about 2 s at
- * most. The first request of the setup verifies the certificate, and reports its errors. */
-static bool node_is_ready(const char *url, char reason[ERR_MAX])
+/* Waits about 2 s at most. The first request of the setup verifies the certificate, and reports its
+ * errors. */
+bool dev_node_is_ready(const struct dev_cluster *d, unsigned index, char reason[ERR_MAX])
 {
+    char url[DEV_ADDRESS_SIZE];
+    snprintf(url, sizeof url, "%s://%s:%u", dev_options_tls(&d->options) ? "https" : "http",
+             d->options.bind.local, d->nodes[index].ports[DEV_PORT_CONSOLE]);
     const struct remote_options options = {
         .address = url, .no_verify = true, .no_proxy = true, .timeout_ms = 1000};
     const struct remote_request request = {.method = "GET", .path = "/health/ready"};
@@ -112,8 +146,8 @@ static bool node_is_ready(const char *url, char reason[ERR_MAX])
 
 void dev_node_check_disk(const struct dev_cluster *d)
 {
-    char url[DEV_ADDRESS_SIZE], reason[ERR_MAX];
-    node_is_ready(dev_url(d, d->options.bind.local, DEV_PORT_CONSOLE, url), reason);
+    char reason[ERR_MAX];
+    dev_node_is_ready(d, 0, reason);
     const char *warning = strstr(reason, "records are refused");
     if (warning != NULL) {
         cli_error("warning: %s", warning);
@@ -121,17 +155,16 @@ void dev_node_check_disk(const struct dev_cluster *d)
 }
 
 /* There is no timeout, because recovering a large data directory can take long. */
-static bool node_await_ready(struct dev_cluster *d)
+static bool node_await_ready(struct dev_cluster *d, unsigned index)
 {
-    char url[DEV_ADDRESS_SIZE], reason[ERR_MAX];
-    dev_url(d, d->options.bind.local, DEV_PORT_CONSOLE, url);
+    const struct dev_child *child = &d->children.all[index];
+    char reason[ERR_MAX];
     for (uint64_t ms = 0; dev_children_wait(&d->children, READY_POLL_MS); ms += READY_POLL_MS) {
-        if (node_is_ready(url, reason)) {
+        if (dev_node_is_ready(d, index, reason)) {
             return true;
         }
         if (ms == READY_NOTICE_MS) {
-            cli_error("still waiting for the node (%s); see %s/node.log", reason,
-                      d->directory.logs);
+            cli_error("still waiting for %s (%s); see %s", child->title, reason, child->log);
         }
     }
     return false;
@@ -169,16 +202,46 @@ static bool credentials_export(struct dev_cluster *d)
     return complete;
 }
 
+bool dev_node_spawn(struct dev_cluster *d, unsigned index)
+{
+    /* A cluster with faults never uses the data of one without them. */
+    static const struct {
+        const char *title, *log, *data;
+    } names[1 + FAULT_NODES] = {{"the node", "node.log", "node-data"},
+                                {"node 1", "node-1.log", "node-1-data"},
+                                {"node 2", "node-2.log", "node-2-data"},
+                                {"node 3", "node-3.log", "node-3-data"}};
+    unsigned row = d->faults != NULL ? index + 1 : 0;
+    if (!dev_subdirectory_create(d->nodes[index].data, d->directory.root, names[row].data)) {
+        return false;
+    }
+    struct node_flags flags = {0};
+    flags_fill(&flags, d, index);
+    const struct dev_child_options options = {
+        .title = names[row].title,
+        .log = names[row].log,
+        .essential = true,
+        .argv = flags.argv,
+        .fd = d->faults != NULL ? d->faults->shared_fd : 0,
+        .replaces = index < d->children.n ? &d->children.all[index] : NULL};
+    return dev_children_start(&d->children, &options);
+}
+
 bool dev_node_start(struct dev_cluster *d)
 {
     if (dev_options_tls(&d->options)) {
         dev_variable_set("SLUICE_CA", dev_options_setting(&d->options, "tls-ca", ""));
         dev_variable_set("SLUICE_WORKER_CA", dev_options_setting(&d->options, "tls-ca", ""));
     }
-    struct node_flags flags = {0};
-    flags_fill(&flags, d);
-    const struct dev_child_options options = {
-        .title = "the node", .log = "node.log", .essential = true, .argv = flags.argv};
-    return dev_children_start(&d->children, &options) && node_await_ready(d) &&
-           (!dev_options_auth(&d->options) || credentials_export(d));
+    bool ok = true;
+    for (unsigned i = 0; ok && i < d->n_nodes; i++) {
+        ok = dev_node_spawn(d, i);
+    }
+    for (unsigned i = 0; ok && i < d->n_nodes; i++) {
+        ok = node_await_ready(d, i);
+    }
+    if (ok && d->faults != NULL) {
+        ok = dev_balancer_start(d, DEV_PORT_KINESIS) && dev_balancer_start(d, DEV_PORT_CONSOLE);
+    }
+    return ok && (!dev_options_auth(&d->options) || credentials_export(d));
 }

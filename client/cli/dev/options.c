@@ -5,9 +5,11 @@
 #include <stdlib.h>
 #include <strings.h>
 
+#include "client/cli/dev/faults.h"
+#include "client/common/clock.h"
 #include "proto/util/str.h"
 
-enum { SHARDS_MAX = 10000 };
+enum { SHARDS_MAX = 10000, DEFAULT_SEEDS = 1000000 };
 
 #define WHITESPACE " \t\r\n"
 #define SEPARATORS "," WHITESPACE
@@ -243,7 +245,7 @@ static bool ports_parse(const struct cli *c, struct dev_options *o)
         {.name = "kafka-port", .number = 9092}};
     for (int i = 0; i < DEV_PORTS; i++) {
         o->ports[i] = defaults[i];
-        if (o->ports[DEV_PORT_NATIVE].number == 0) {
+        if (c->program != NULL || o->ports[DEV_PORT_NATIVE].number == 0) {
             o->ports[i].number = 0;
         }
         if (i != DEV_PORT_KAFKA && !port_parse(c, &o->ports[i])) {
@@ -286,6 +288,61 @@ static bool hosts_parse(const struct cli *c, struct dev_options *o)
     return true;
 }
 
+/* ---- faults ---- */
+
+static bool fault_add(const struct cli *c, struct dev_options *o, const char *name)
+{
+    enum dev_fault fault = dev_fault_find(name);
+    if (fault == DEV_FAULTS && strcmp(name, "all") != 0) {
+        cli_usage(c, "--faults: expected all, manual, or a list of " DEV_FAULT_NAMES "; not '%s'",
+                  name);
+        return false;
+    }
+    o->scheduled |= fault == DEV_FAULTS ? (1U << DEV_FAULTS) - 1 : 1U << fault;
+    return true;
+}
+
+/* Returns a setting that three nodes cannot share, or NULL. */
+static const char *find_single_node_setting(const struct dev_options *o)
+{
+    static const char *const names[] = {"node-id", "kafka-listeners", "kafka-advertise",
+                                        "kafka-advertised-listeners", "private-endpoints"};
+    for (size_t i = 0; i < ARRAY_LEN(names); i++) {
+        if (dev_options_setting(o, names[i], NULL) != NULL) {
+            return names[i];
+        }
+    }
+    return dev_options_tls(o) ? "tls" : dev_options_auth(o) ? "auth" : NULL;
+}
+
+static bool faults_parse(const struct cli *c, struct dev_options *o)
+{
+    const char *seed = option_value(c, "seed"), *setting = find_single_node_setting(o);
+    unsigned at = 0;
+    o->faults = option_value(c, "faults");
+    o->seed = clock_read_ms(CLOCK_REALTIME) % DEFAULT_SEEDS;
+    if (o->faults == NULL && cli_value(c, "seed") == NULL) {
+        return true;
+    }
+    if (o->faults == NULL) {
+        cli_usage(c, "--seed requires --faults");
+    } else if (o->faults[strspn(o->faults, SEPARATORS)] == '\0' ||
+               cli_each_value(c, "faults", &at) != cli_value(c, "faults")) {
+        cli_usage(c, "--faults: expected one list, such as leader,split");
+    } else if (seed != NULL && !cli_parse_number(seed, &o->seed)) {
+        cli_usage(c, "--seed: expected a number, not '%s'", seed);
+    } else if (setting != NULL) {
+        cli_usage(c,
+                  "--faults cannot be combined with the setting '%s', which needs a separate "
+                  "configuration for each node",
+                  setting);
+    } else {
+        return strcmp(o->faults, "manual") == 0 ||
+               list_split(c, o, o->faults, SEPARATORS, fault_add);
+    }
+    return false;
+}
+
 /* ---- the other options ---- */
 
 static bool mode_parse(const struct cli *c, const char *name, const char **out)
@@ -301,7 +358,8 @@ static bool mode_parse(const struct cli *c, const char *name, const char **out)
 
 static bool directories_parse(const struct cli *c, struct dev_options *o)
 {
-    o->temporary = cli_flag(c, "temporary");
+    o->temporary =
+        cli_flag(c, "temporary") || (c->program != NULL && option_value(c, "dir") == NULL);
     o->directory = option_value(c, "dir") != NULL ? option_value(c, "dir") : "sluice-dev";
     o->runtimes = option_value(c, "runtimes");
     if (o->directory[0] == '\0') {
@@ -333,7 +391,8 @@ bool dev_options_parse(const struct cli *c, struct dev_options *o)
     }
     region_parse(c, o);
     return directories_parse(c, o) && hosts_parse(c, o) && ports_parse(c, o) &&
-           mode_parse(c, "functions", &o->functions) && mode_parse(c, "queries", &o->queries);
+           faults_parse(c, o) && mode_parse(c, "functions", &o->functions) &&
+           mode_parse(c, "queries", &o->queries);
 }
 
 void dev_options_free(struct dev_options *o)

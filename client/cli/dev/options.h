@@ -33,6 +33,9 @@ struct dev_options {
     char *settings[DEV_LIST_MAX]; /* as flags of the node: "--NAME=VALUE" */
     struct dev_stream streams[DEV_LIST_MAX];
     unsigned n_settings, n_streams;
+    const char *faults; /* the list as it was given */
+    unsigned scheduled; /* a bit for each enum dev_fault in that list */
+    uint64_t seed;
 };
 
 /* Fills in `o`, which must be zeroed. Prints a usage error and returns false if an option is

@@ -7,12 +7,6 @@
 #include "client/cli/dev/demo.h"
 #include "proto/version.h"
 
-/* The addresses that clients use. */
-struct dev_addresses {
-    char console[DEV_ADDRESS_SIZE], native[DEV_ADDRESS_SIZE], kinesis[DEV_ADDRESS_SIZE];
-    char kafka[512]; /* "" if Kafka is off */
-};
-
 /* Completes the host as the node does: an empty one is that of `bound`, the listener's address, and
  * a wildcard is the node's. */
 static void kafka_address_format(const struct dev_options *o, const char *address,
@@ -56,6 +50,19 @@ static void kafka_address_find(const struct dev_cluster *d, struct dev_addresses
         address = own.address;
     }
     kafka_address_format(o, address, own.address, a);
+}
+
+void dev_addresses_find(const struct dev_cluster *d, struct dev_addresses *a)
+{
+    const char *host = d->options.advertised;
+    dev_url(d, host, DEV_PORT_CONSOLE, a->console);
+    dev_url(d, host, DEV_PORT_KINESIS, a->kinesis);
+    dev_address_list(d, host, DEV_PORT_NATIVE, a->native);
+    if (d->n_nodes > 1) {
+        dev_address_list(d, host, DEV_PORT_KAFKA, a->kafka);
+    } else {
+        kafka_address_find(d, a);
+    }
 }
 
 static bool mode_is(const char *mode, const char *value)
@@ -164,10 +171,7 @@ bool dev_report(const struct dev_cluster *d)
         return false;
     }
     struct dev_addresses a;
-    dev_url(d, d->options.advertised, DEV_PORT_CONSOLE, a.console);
-    dev_url(d, d->options.advertised, DEV_PORT_KINESIS, a.kinesis);
-    dev_address(d, d->options.advertised, DEV_PORT_NATIVE, a.native);
-    kafka_address_find(d, &a);
+    dev_addresses_find(d, &a);
     json_t *report = report_json(d, &a);
     char *line = json_dumps(report, JSON_COMPACT);
     sluice_assert(line != NULL); /* the node has validated the strings that are not paths */
@@ -176,6 +180,8 @@ bool dev_report(const struct dev_cluster *d)
     if (stored) {
         exposure_warn(d);
         dev_node_check_disk(d);
+    }
+    if (stored && d->cli->program == NULL) { /* a command owns the standard output */
         if (d->cli->json) {
             cli_print_json(json_incref(report));
         } else {

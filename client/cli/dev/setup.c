@@ -33,7 +33,7 @@ static int lists_await(struct dev_cluster *d, work_test_fn *test)
 
 static bool lists_node(const struct dev_cluster *d, const Sluice__Work *work)
 {
-    return work->n_nodes > 0 &&
+    return work->n_nodes >= d->n_nodes &&
            (d->advertised[0] == '\0' || strcmp(work->nodes[0], d->advertised) == 0);
 }
 

@@ -1,0 +1,205 @@
+/* command.c: see command.h.
+ *
+ * The command stays in the caller's process group, so it keeps the terminal. Its parent is a keeper
+ * process, which adopts its orphans and kills them at the end, even if `sluice dev` was killed. */
+#include "client/cli/dev/command.h"
+
+#include <inttypes.h>
+#include <stdlib.h>
+#include <sys/prctl.h>
+#include <sys/wait.h>
+#include <unistd.h>
+
+#include "proto/util/str.h"
+#include "proto/util/strbuf.h"
+
+enum { EXIT_NOT_EXECUTABLE = 126, EXIT_NOT_FOUND = 127 };
+
+/* ---- the environment ---- */
+
+/* client/python/sluice/testing.py explains these lists. tests/kafka/dev_faults.py compares them. */
+static const char *const service_suffixes[] = {
+    "",     "_CLOUDWATCH", "_CLOUDWATCH_LOGS",   "_DYNAMODB", "_FIREHOSE",
+    "_IAM", "_KINESIS",    "_KINESIS_ANALYTICS", "_KMS",      "_LAMBDA",
+    "_STS"};
+static const char *const foreign_variables[] = {"SLUICE_CA",
+                                                "SLUICE_CERT",
+                                                "SLUICE_KEY",
+                                                "AWS_PROFILE",
+                                                "AWS_DEFAULT_PROFILE",
+                                                "SLUICE_TOKEN_FILE",
+                                                "SLUICE_ROLE_ARN",
+                                                "SLUICE_ZONE",
+                                                "AWS_SESSION_TOKEN",
+                                                "AWS_SECURITY_TOKEN",
+                                                "AWS_CREDENTIAL_EXPIRATION",
+                                                "AWS_ACCOUNT_ID"};
+
+char **dev_environment_copy(void)
+{
+    size_t n = 0;
+    while (environ[n] != NULL) {
+        n++;
+    }
+    char **copy = xcalloc(n + 1, sizeof *copy), **next = copy;
+    for (size_t i = 0; i < n; i++) {
+        if (!str_has_prefix(environ[i], "SLUICE_DEV_")) {
+            *next++ = environ[i];
+        }
+    }
+    return copy;
+}
+
+static void proxy_bypass(const char *host)
+{
+    struct strbuf hosts = {0};
+    strbuf_puts(&hosts, dev_variable("no_proxy", dev_variable("NO_PROXY", "")));
+    if (hosts.len != 1 || hosts.data[0] != '*') {
+        host += host[0] == '[';
+        strbuf_printf(&hosts, "%s%.*s", hosts.len > 0 ? "," : "", (int)strcspn(host, "]"), host);
+    }
+    dev_variable_set("no_proxy", hosts.data);
+    dev_variable_set("NO_PROXY", hosts.data);
+    strbuf_free(&hosts);
+}
+
+static void environment_prepare(const struct dev_cluster *d)
+{
+    const struct dev_options *o = &d->options;
+    struct dev_addresses a;
+    dev_addresses_find(d, &a);
+    char seed[24], name[64], ca_path[PATH_MAX];
+    snprintf(seed, sizeof seed, "%" PRIu64, o->seed);
+    const char *ca = realpath(dev_options_setting(o, "tls-ca", ""), ca_path);
+    const char *const variables[][2] = {
+        {"SLUICE_ENDPOINTS", a.native},
+        {"KAFKA_BOOTSTRAP_SERVERS", a.kafka},
+        {"AWS_IGNORE_CONFIGURED_ENDPOINT_URLS", "false"},
+        {"AWS_USE_DUALSTACK_ENDPOINT", "false"},
+        {"AWS_USE_FIPS_ENDPOINT", "false"},
+        {"AWS_REGION", d->region},
+        {"AWS_DEFAULT_REGION", d->region},
+        /* The current environment has no access key but the cluster's own. */
+        {"AWS_ACCESS_KEY_ID", dev_variable("AWS_ACCESS_KEY_ID", "test")},
+        {"AWS_SECRET_ACCESS_KEY", dev_variable("AWS_SECRET_ACCESS_KEY", "test")},
+        {"SLUICE_CA", ca},
+        {"AWS_CA_BUNDLE", ca},
+        {DEV_CLUSTER_VARIABLE, d->directory.root},
+        /* The clusters that the command starts itself get the same faults. */
+        {"SLUICE_PROGRAM", d->self},
+        {"SLUICE_DEV_FAULTS", o->faults},
+        {"SLUICE_DEV_SEED", o->faults != NULL ? seed : NULL},
+    };
+    environ = d->environment;
+    for (size_t i = 0; i < ARRAY_LEN(foreign_variables); i++) {
+        unsetenv(foreign_variables[i]);
+    }
+    for (size_t i = 0; i < ARRAY_LEN(variables); i++) {
+        if (variables[i][1] != NULL) {
+            dev_variable_set(variables[i][0], variables[i][1]);
+        }
+    }
+    for (size_t i = 0; i < ARRAY_LEN(service_suffixes); i++) {
+        snprintf(name, sizeof name, "AWS_ENDPOINT_URL%s", service_suffixes[i]);
+        dev_variable_set(name, a.kinesis);
+    }
+    proxy_bypass(o->advertised);
+}
+
+/* ---- the processes ---- */
+
+static _Noreturn void command_main(const struct dev_cluster *d)
+{
+    char *const *argv = d->cli->program;
+    prctl(PR_SET_PDEATHSIG, SIGKILL);
+    environment_prepare(d);
+    sigset_t none;
+    sigemptyset(&none);
+    signal(SIGPIPE, SIG_DFL);
+    sigprocmask(SIG_SETMASK, &none, NULL);
+    execvp(argv[0], argv);
+    int status = errno == ENOENT ? EXIT_NOT_FOUND : EXIT_NOT_EXECUTABLE;
+    cli_error("cannot run %s: %s", argv[0], strerror(errno));
+    _exit(status);
+}
+
+/* Kills one child of this process, which then adopts that child's children. Returns false if there
+ * is none that it may kill. */
+static bool keeper_kill_child(void)
+{
+    char word[16];
+    bool killed = false;
+    FILE *list = fopen("/proc/thread-self/children", "re");
+    if (list == NULL) {
+        return false;
+    }
+    while (!killed && fscanf(list, "%15s", word) == 1) {
+        pid_t pid = (pid_t)strtol(word, NULL, 10);
+        killed = pid > 0 && waitpid(pid, NULL, WNOHANG) == 0 && kill(pid, SIGKILL) == 0 &&
+                 waitpid(pid, NULL, 0) == pid;
+    }
+    fclose(list);
+    return killed;
+}
+
+/* Forwards the parent's signals until the command exits or is canceled. Returns the exit status. */
+static int keeper_wait(const sigset_t *signals, pid_t parent, pid_t command)
+{
+    while (getppid() == parent) {
+        siginfo_t info;
+        int status, received = sigwaitinfo(signals, &info);
+        if (received == DEV_CANCEL_SIGNAL) {
+            break;
+        }
+        if (received > 0 && received != SIGCHLD && info.si_pid == parent) {
+            kill(command, received);
+        }
+        for (pid_t pid; (pid = waitpid(-1, &status, WNOHANG)) > 0;) {
+            if (pid == command) {
+                return dev_exit_status(status);
+            }
+        }
+    }
+    return CLI_FAILED;
+}
+
+static _Noreturn void keeper_main(const struct dev_cluster *d, pid_t parent)
+{
+    sigset_t signals = d->children.signals;
+    sigaddset(&signals, DEV_CANCEL_SIGNAL);
+    sigprocmask(SIG_BLOCK, &signals, NULL);
+    prctl(PR_SET_NAME, "sluice-keeper");
+    prctl(PR_SET_PDEATHSIG, DEV_CANCEL_SIGNAL);
+    prctl(PR_SET_CHILD_SUBREAPER, 1);
+    pid_t command = fork();
+    if (command == 0) {
+        command_main(d);
+    }
+    int status = command > 0 ? keeper_wait(&signals, parent, command)
+                             : cli_error("cannot start the command: %s", strerror(errno));
+    while (keeper_kill_child()) {
+    }
+    _exit(status);
+}
+
+bool dev_command_start(struct dev_cluster *d)
+{
+    struct dev_children *c = &d->children;
+    sigaddset(&c->signals, SIGQUIT);
+    sigaddset(&c->signals, SIGUSR1);
+    sigaddset(&c->signals, SIGUSR2);
+    sigprocmask(SIG_BLOCK, &c->signals, NULL);
+    if (!dev_children_wait(c, 0)) {
+        return false;
+    }
+    pid_t parent = getpid(), keeper = fork();
+    if (keeper == 0) {
+        keeper_main(d, parent);
+    }
+    if (keeper < 0) {
+        cli_error("cannot start the command: %s", strerror(errno));
+        return false;
+    }
+    c->command = keeper;
+    return true;
+}
