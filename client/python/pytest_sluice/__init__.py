@@ -18,8 +18,8 @@ if TYPE_CHECKING:
 def pytest_configure(config: pytest.Config) -> None:
     config.addinivalue_line(
         "markers",
-        "sluice(streams, settings, region, ...): configure the fixture sluice_dev with the "
-        "keyword arguments of sluice.testing.DevCluster",
+        "sluice(streams, settings, region, faults, ...): configure the fixture sluice_dev with "
+        "the keyword arguments of sluice.testing.DevCluster",
     )
 
 
@@ -47,3 +47,14 @@ def sluice_dev(request: pytest.FixtureRequest) -> Iterator[DevCluster]:
         yield cluster
         # pytest shows this section only for a failed test.
         request.node.add_report_section("teardown", "Sluice log", cluster.read_logs())
+    if ": injected: " in cluster.read_timeline():
+        request.node.add_report_section("teardown", "Sluice faults", cluster.read_timeline())
+
+
+def pytest_terminal_summary(terminalreporter: pytest.TerminalReporter) -> None:
+    """Prints the timelines of passed tests too, because they show what a test has not met."""
+    for report in terminalreporter.stats.get("", []):  # passed setups and teardowns
+        for title, timeline in report.sections:
+            if "Sluice faults" in title:
+                terminalreporter.write_sep("-", f"Sluice faults in {report.nodeid}")
+                terminalreporter.write(timeline)

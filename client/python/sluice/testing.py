@@ -66,14 +66,18 @@ class DevCluster:
     ``region`` defaults to that of the environment. ``arguments`` are further arguments of ``sluice
     dev``. ``program`` defaults to the variable SLUICE_PROGRAM, or to ``sluice`` in PATH.
     ``timeout`` limits the start, in seconds.
+
+    ``faults`` starts three nodes. It is a list of faults to inject on a schedule, which ``seed``
+    repeats, or "manual" for only those of ``fault()``. Both default to the options of an enclosing
+    ``sluice dev --faults LIST -- COMMAND``. An empty list means no faults.
     """
 
     endpoints: str
-    """The address of the native API, for ``Client``, ``Producer`` and ``Consumer``."""
+    """The addresses of the native API, for ``Client``, ``Producer`` and ``Consumer``."""
     kinesis_url: str
     """The URL of the Kinesis API and the other AWS APIs."""
     bootstrap_servers: str
-    """The address for Kafka clients."""
+    """The addresses for Kafka clients."""
     console_url: str
     region: str
     directory: Path
@@ -85,6 +89,8 @@ class DevCluster:
         streams: Mapping[str, int] | Iterable[str] = (),
         settings: Mapping[str, str | int | bool] | None = None,
         region: str | None = None,
+        faults: Iterable[str] | None = None,
+        seed: int | None = None,
         arguments: Sequence[str] = (),
         program: str | os.PathLike[str] | None = None,
         timeout: float = 60,
@@ -96,9 +102,11 @@ class DevCluster:
             _find_program(program),
             *("-o", "json", "dev", "--temporary", "--exit-with-parent", "--port", "0"),
             *_format_options(streams, settings, region),
+            *_format_faults(faults, seed),
             *arguments,
         ]
         self._owner = os.getpid()
+        self._output = ""
         self._stderr = tempfile.TemporaryFile()  # noqa: SIM115 (closed by _stop)
         try:
             self._process = _spawn(self._command, self._stderr)
@@ -147,9 +155,11 @@ class DevCluster:
 
     @property
     def environment(self) -> dict[str, str]:
-        """The variables that direct Sluice's and AWS's clients to this cluster."""
+        """The variables that direct clients to this cluster."""
         variables = {
             "SLUICE_ENDPOINTS": self.endpoints,
+            "SLUICE_DEV_CLUSTER": str(self.directory),
+            "KAFKA_BOOTSTRAP_SERVERS": self.bootstrap_servers,
             "AWS_ENDPOINT_URL": self.kinesis_url,
             **{f"AWS_ENDPOINT_URL_{service}": self.kinesis_url for service in _AWS_SERVICES},
             **dict.fromkeys(_AWS_SWITCHES, "false"),
@@ -184,6 +194,28 @@ class DevCluster:
                 else:
                     os.environ[name] = value
 
+    def fault(self, name: str, stream: str | None = None) -> str:
+        """Injects a fault, waits until it is in effect, and returns a description of it.
+
+        The names are those of ``sluice dev fault``. ``stream`` defaults to the one that was written
+        last. Raises DevClusterError if the fault cannot be injected.
+        """
+        if not (self.directory / "faults.sock").exists():
+            raise DevClusterError('fault() needs a running cluster with faults="manual" or a list')
+        command = [self._command[0], "dev", "fault", f"--dir={self.directory}", "--", name]
+        command += [] if stream is None else [stream]
+        done = subprocess.run(command, capture_output=True, text=True, check=False)
+        if done.returncode != 0:
+            raise DevClusterError(done.stderr.strip())
+        return done.stdout.strip()
+
+    def read_timeline(self) -> str:
+        """Returns the program's warnings and faults so far, and their summary after ``close()``."""
+        if not self._stderr.closed:
+            fd = self._stderr.fileno()  # the program shares the file's position
+            self._output = os.pread(fd, os.fstat(fd).st_size, 0).decode(errors="replace")
+        return self._output
+
     def read_logs(self) -> str:
         """Returns the logs of the node and the worker, or "" once the cluster has stopped."""
         return "".join(
@@ -212,8 +244,7 @@ class DevCluster:
                 self._process.wait(_STOP_TIMEOUT_S)
             except subprocess.TimeoutExpired:
                 self._process.kill()
-            self._stderr.seek(0)
-            return self._stderr.read().decode(errors="replace")
+            return self.read_timeline()
 
     def _error(self, problem: str, output: str) -> DevClusterError:
         return DevClusterError(
@@ -284,7 +315,7 @@ def _find_program(program: str | os.PathLike[str] | None) -> str:
             f"cannot find the program {name!r}, which is not part of the Python package. Install "
             "Sluice, and add its programs to PATH or set SLUICE_PROGRAM to the path of 'sluice'."
         )
-    return path
+    return str(Path(path).absolute())
 
 
 def _format_value(value: object) -> str:
@@ -307,6 +338,17 @@ def _format_options(
         *(f"--set={name}={_format_value(value)}" for name, value in settings.items()),
         *([] if region is None else [f"--region={region}"]),
     ]
+
+
+def _format_faults(faults: Iterable[str] | None, seed: int | None) -> list[str]:
+    enclosing = dict(os.environ) if "SLUICE_DEV_CLUSTER" in os.environ else {}
+    if faults is None:
+        faults = enclosing.get("SLUICE_DEV_FAULTS", "")
+    names = faults if isinstance(faults, str) else ",".join(faults)
+    if not names:
+        return []
+    number = enclosing.get("SLUICE_DEV_SEED") if seed is None else seed
+    return [f"--faults={names}", *([] if number is None else [f"--seed={number}"])]
 
 
 def _spawn(command: list[str], stderr: IO[bytes]) -> subprocess.Popen[bytes]:
