@@ -1,0 +1,332 @@
+"""Tests `sluice dev --faults`. The arguments are the manual's guide, and names of tests."""
+
+import os
+import pty
+import re
+import subprocess
+import sys
+import threading
+import time
+from concurrent.futures import ThreadPoolExecutor
+from contextlib import contextmanager
+from pathlib import Path
+
+import boto3
+import confluent_kafka
+import sluice
+from checks import check, equal, finish, until, wait_for
+from sluice import testing
+from sluice.testing import DevCluster, DevClusterError
+
+PAGE = Path(sys.argv[1]).read_text()
+
+
+def blocks(language):
+    return re.findall(rf"```{language}\n(.*?)```", PAGE, re.DOTALL)
+
+
+def run(command, stdin=""):
+    done = subprocess.run(["sh", "-c", command], capture_output=True, text=True, input=stdin)
+    return done.returncode, done.stdout + done.stderr
+
+
+def raises(kind, function):
+    try:
+        function()
+    except kind:
+        return True
+    return False
+
+
+@contextmanager
+def manual_cluster(*streams):
+    with DevCluster(streams=streams, faults="manual") as cluster, cluster.patch_environment():
+        yield cluster, boto3.client("kinesis", **cluster.boto3_options)
+
+
+def stored(stream):
+    with sluice.Client() as client:
+        return [record.data.decode() for record in client.read(stream)]
+
+
+def affected(cluster, fault):
+    found = re.search(rf"{fault}: injected: \d+, [a-z ]+: (\d+)", cluster.read_timeline())
+    return int(found[1]) if found else 0
+
+
+def open_writers(cluster, kinesis, stream):
+    """Returns a function for each protocol, which returns once its value is acknowledged."""
+    kafka = confluent_kafka.Producer({"bootstrap.servers": cluster.bootstrap_servers})
+
+    def write_kinesis(value):
+        kinesis.put_record(StreamName=stream, PartitionKey="k", Data=value)
+
+    def write_kafka(value):
+        errors = []
+        kafka.produce(stream, value, on_delivery=lambda error, _: errors.append(error))
+        kafka.flush()
+        assert errors == [None], errors
+
+    def write_native(value):
+        status, output = run(f"sluice put {stream} --key k", value)
+        assert status == 0, output
+
+    return {"kinesis": write_kinesis, "kafka": write_kafka, "native": write_native}
+
+
+def test_writes():
+    with manual_cluster("s", "half") as (cluster, kinesis):
+        for name, write in open_writers(cluster, kinesis, "s").items():
+            cluster.fault("lost-response")
+            write(name)
+            equal(f"copies from {name}", stored("s").count(name), 1 if name == "native" else 2)
+            cluster.fault("throttle")
+            start = time.monotonic()
+            write(f"late-{name}")
+            check(f"{name} is throttled", time.monotonic() - start > 0.29)
+            equal(f"and {name} stores one copy", stored("s").count(f"late-{name}"), 1)
+        cluster.fault("throttle")
+        records = [{"PartitionKey": "k", "Data": data} for data in "abcd"]
+        response = kinesis.put_records(StreamName="half", Records=records)
+        errors = [record.get("ErrorCode") for record in response["Records"]]
+        equal("PutRecords", errors, ["ProvisionedThroughputExceededException"] * 2 + [None] * 2)
+        equal("only the acknowledged half is stored", stored("half"), ["c", "d"])
+    equal("lost responses", affected(cluster, "lost-response"), 3)
+
+
+def test_jobs_are_spared():
+    with manual_cluster("s", "copy") as (cluster, _):
+        run("sluice put s", "{}")
+        cluster.fault("lost-response")
+        cluster.fault("throttle")
+        sql = "INSERT INTO copy SELECT 1 AS one FROM s"
+        status, output = run(f"sluice query create q '{sql}' --start oldest")
+        check("the query writes", status == 0 and until(30, lambda: stored("copy"), 0.5), output)
+    equal(
+        "it meets no fault", [affected(cluster, f) for f in ("lost-response", "throttle")], [0, 0]
+    )
+
+
+def test_reads():
+    with manual_cluster("s") as (cluster, kinesis):
+        shard = kinesis.put_record(StreamName="s", PartitionKey="k", Data="a")["ShardId"]
+
+        def position():
+            response = kinesis.get_shard_iterator(
+                StreamName="s", ShardId=shard, ShardIteratorType="TRIM_HORIZON"
+            )
+            return {"ShardIterator": response["ShardIterator"]}
+
+        old = position()
+        cluster.fault("expired-iterator")
+        expired = kinesis.exceptions.ExpiredIteratorException
+        check("an iterator expires", raises(expired, lambda: kinesis.get_records(**old)))
+        cluster.fault("throttle")
+        page = kinesis.get_records(**position())
+        equal("a new one works", [record["Data"] for record in page["Records"]], [b"a"])
+        check("after throttling", page["ResponseMetadata"]["RetryAttempts"] > 0)
+
+        arn = kinesis.describe_stream(StreamName="s")["StreamDescription"]["StreamARN"]
+        consumer = kinesis.register_stream_consumer(StreamARN=arn, ConsumerName="aws")["Consumer"]
+        run("sluice consumer register s native")
+        events = kinesis.subscribe_to_shard(
+            ConsumerARN=consumer["ConsumerARN"], ShardId=shard, StartingPosition={"Type": "LATEST"}
+        )["EventStream"]
+        command = ["sluice", "tail", "s", "--consumer=native", "--start=oldest", "--limit=2"]
+        with subprocess.Popen(command, stdout=subprocess.PIPE) as tail:
+            equal("the native subscriber reads", tail.stdout.readline(), b"a\n")
+            cluster.fault("dropped-subscription")
+            kinesis.put_record(StreamName="s", PartitionKey="k", Data="b")
+            check("events end", not any(e["SubscribeToShardEvent"]["Records"] for e in events))
+            equal("the native subscriber resumes", tail.stdout.read(), b"b\n")
+
+        check("one shard cannot merge", raises(DevClusterError, lambda: cluster.fault("merge")))
+        check("a missing stream", raises(DevClusterError, lambda: cluster.fault("leader", "-x")))
+        for fault, total in ("split", 3), ("merge", 4):
+            cluster.fault(fault, "s")
+            kinesis.put_record(StreamName="s", PartitionKey="k", Data=fault)
+            equal(f"shards: {fault}", len(kinesis.list_shards(StreamName="s")["Shards"]), total)
+        equal("all records remain", stored("s"), ["a", "b", "split", "merge"])
+
+        kinesis.create_stream(StreamName="auto", StreamModeDetails={"StreamMode": "ON_DEMAND"})
+        for fault in "split", "merge":
+            check(f"on demand: {fault}", cluster.fault(fault, "auto").startswith(fault))
+        check("users still cannot split it", "is on demand" in run("sluice shard split auto 3")[1])
+    equal("dropped subscriptions", affected(cluster, "dropped-subscription"), 2)
+
+
+def check_rebalance(cluster, protocol):
+    servers = {"bootstrap.servers": cluster.bootstrap_servers}
+    group = {"group.id": protocol, "group.protocol": protocol, "auto.offset.reset": "earliest"}
+    consumer = confluent_kafka.Consumer(servers | group)
+    events, values = [], set()
+    consumer.subscribe(
+        [protocol],
+        on_assign=lambda *_: events.append("assign"),
+        on_revoke=lambda *_: events.append("revoke"),
+    )
+
+    def poll():
+        values.update(message.value() for message in consumer.consume(10, 0.1))
+        return values
+
+    run(f"sluice put {protocol}", "a")
+    wait_for("the first record", 20, lambda: b"a" in poll())
+    events.clear()
+    cluster.fault("rebalance")
+    until(20, lambda: poll() and "assign" in events)
+    equal(f"a {protocol} group rebalances", events, ["revoke", "assign"])
+    run(f"sluice put {protocol}", "b")
+    check("and continues", until(20, lambda: b"b" in poll()))
+    consumer.close()
+
+
+def test_rebalance():
+    with manual_cluster("classic", "consumer") as (cluster, _):
+        check_rebalance(cluster, "classic")
+        check_rebalance(cluster, "consumer")
+
+
+def refuses_connections(endpoint):
+    return run(f"timeout 1 sluice --endpoint {endpoint} stream list")[0] != 0
+
+
+def test_outages():
+    acknowledged, stop = [], threading.Event()
+
+    def keep_writing(name, write):
+        while not stop.wait(0.2):
+            value = f"{name}-{len(acknowledged)}"
+            write(value)
+            acknowledged.append(value)
+
+    with manual_cluster("s") as (cluster, kinesis), ThreadPoolExecutor() as pool:
+        writers = [
+            pool.submit(keep_writing, *w) for w in open_writers(cluster, kinesis, "s").items()
+        ]
+        try:
+            for fault in "leader", "pause":
+                node = int(re.search(r"node (\d)", cluster.fault(fault))[1])
+                check(f"{fault}: down", refuses_connections(cluster.endpoints.split(",")[node - 1]))
+            cluster.fault("restart")
+            cluster.fault("recover")
+        finally:
+            stop.set()
+        equal("the writers' errors", [writer.exception() for writer in writers], [None] * 3)
+        equal("lost records", set(acknowledged) - set(stored("s")), set())
+    equal("recoveries", cluster.read_timeline().count("is ready again"), 5)
+    for fault in "leader", "pause", "restart":
+        check(f"writes meet {fault}", affected(cluster, fault), cluster.read_timeline())
+
+
+def test_schedule():
+    with DevCluster(faults="all", seed=7) as cluster, cluster.patch_environment():
+        servers = {"bootstrap.servers": cluster.bootstrap_servers}
+        producer = confluent_kafka.Producer(servers | {"enable.idempotence": True})
+        sent, errors = [], set()
+
+        def finishes_round():
+            sent.append(str(len(sent)))
+            producer.produce("t", sent[-1], partition=0, on_delivery=lambda e, _: errors.add(e))
+            producer.poll(0)
+            return len(re.findall(r" s  (?!recovery)", cluster.read_timeline())) > 5 + 3 + 10
+
+        check("a round of all faults ends", until(60, finishes_round), cluster.read_timeline())
+        producer.flush()
+        equal("an idempotent producer's errors", errors, {None})
+        equal("its records", stored("t"), sent)
+    check("stalled writes count", affected(cluster, "pause"), cluster.read_timeline())
+
+
+def test_slow_retry():
+    with DevCluster(streams=["s"], faults="throttle") as cluster:
+        kinesis = boto3.client("kinesis", **cluster.boto3_options)
+        request = {"StreamName": "s", "Records": [{"PartitionKey": "k", "Data": "a"}]}
+        equal("the first write fails", kinesis.put_records(**request)["FailedRecordCount"], 1)
+        before = cluster.read_timeline()
+        wait_for("the next fault", 10, lambda: cluster.read_timeline() != before)
+        equal("its retry is spared", kinesis.put_records(**request)["FailedRecordCount"], 0)
+
+
+def test_seed():
+    def order(seed):
+        with DevCluster(faults="split,merge,throttle,lost-response", seed=seed) as cluster:
+            wait_for("a round", 20, lambda: cluster.read_timeline().count(" s  ") >= 6)
+        return re.findall(r" s  ([a-z-]+):", cluster.read_timeline())[2:6]
+
+    with ThreadPoolExecutor() as pool:
+        first, again, other = pool.map(order, (7, 7, 8))
+    check("only the same seed repeats the order", first == again != other, (first, again, other))
+    equal("a round has every fault", len(set(first)), 4)
+
+
+def test_directory():
+    command = "sluice dev --dir kept --stream s --faults leader -- sluice"
+    equal("the first run", run(f"{command} put s", "espresso")[0], 0)
+    status, output = run(f"{command} get s")
+    check("the second run has its data", status == 0 and "espresso" in output, output)
+
+
+def test_environment():
+    foreign = dict.fromkeys(testing._FOREIGN_VARIABLES, "foreign")
+    command = ["sluice", "dev", "--", "env"]
+    output = subprocess.check_output(command, env=os.environ | foreign, text=True)
+    check("foreign variables are removed", "=foreign" not in output)
+    with DevCluster() as cluster:
+        expected = "\n".join(f"{name}={value}" for name, value in cluster.environment.items())
+    expected, actual = (
+        {*re.sub(r":\d+|sluice-dev\.\w+", "", text).split("\n")} for text in (expected, output)
+    )
+    equal("variables that only the fixture sets", expected - actual, set())
+
+
+def test_terminal():
+    script = "trap 'sleep 1; sluice stream list && exit 9' INT; read a; echo got $a; sleep 600"
+    terminal, other = pty.openpty()
+    command = ["setsid", "--ctty", "sluice", "dev", "--", "sh", "-c", script]
+    with subprocess.Popen(command, stdin=other, stdout=subprocess.PIPE) as dev:
+        os.write(terminal, b"tea\n")
+        equal("the command reads the terminal", dev.stdout.readline(), b"got tea\n")
+        time.sleep(1)
+        os.write(terminal, b"\x03")
+        equal("it handles Ctrl-C, and still has its cluster", dev.wait(), 9)
+
+
+def test_guide():
+    shared, *programs, _ = blocks("python")
+    Path("shop.py").write_text(shared)
+    equal("programs", len(programs), 3)
+    for source, command, diff in zip(programs, blocks("bash"), blocks("diff"), strict=True):
+        file = Path(command.split()[-1])
+        file.write_text(source)
+        status, output = run(re.sub(r"--faults \S+", "", command))
+        check(f"{file} passes without faults", status == 0, output)
+        status, output = run(command)
+        check(f"{file} fails with them", status == 1 and "AssertionError: orders" in output, output)
+        lines = diff.splitlines(keepends=True)
+        old, new = ("".join(line[1:] for line in lines if line[0] != omit) for omit in "+-")
+        file.write_text(source.replace(old, new))
+        status, output = run(command)
+        check(f"{file} passes once it is corrected", status == 0, output)
+
+
+INHERITED = """
+@pytest.mark.parametrize("failed", [1, pytest.param(0, marks=pytest.mark.sluice(faults=[]))])
+@pytest.mark.sluice(streams=["s"])
+def test_inherited(sluice_dev, failed):
+    kinesis = boto3.client("kinesis", **sluice_dev.boto3_options)
+    response = kinesis.put_records(StreamName="s", Records=[{"PartitionKey": "k", "Data": "a"}] * 2)
+    assert response["FailedRecordCount"] == failed
+"""
+
+
+def test_pytest():
+    Path("test_example.py").write_text(blocks("python")[-1] + INHERITED)
+    status, output = run("sluice dev --faults split,throttle --seed 7 -- python3 -m pytest -q")
+    check("the tests pass", status == 0 and "3 passed" in output, output)
+    check("pytest prints their timelines", "split shard 0 of 's'" in output, output)
+
+
+for test in sys.argv[2:] or [name for name in globals() if name.startswith("test_")]:
+    globals()[test]()
+finish("dev_faults")
