@@ -10,6 +10,7 @@ import time
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import contextmanager
 from pathlib import Path
+from unittest import mock
 
 import boto3
 import confluent_kafka
@@ -278,6 +279,8 @@ def test_environment():
         {*re.sub(r":\d+|sluice-dev\.\w+", "", text).split("\n")} for text in (expected, output)
     )
     equal("variables that only the fixture sets", expected - actual, set())
+    with mock.patch.dict(os.environ, KAFKA_BOOTSTRAP_SERVERS="own:1"), DevCluster() as cluster:
+        equal("the fixture keeps a broker", cluster.environment["KAFKA_BOOTSTRAP_SERVERS"], "own:1")
 
 
 def test_terminal():

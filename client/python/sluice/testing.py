@@ -107,6 +107,9 @@ class DevCluster:
         ]
         self._owner = os.getpid()
         self._output = ""
+        # A test may use a Kafka cluster of its own besides this one.
+        enclosed = "SLUICE_DEV_CLUSTER" in os.environ
+        self._other_kafka = None if enclosed else os.environ.get("KAFKA_BOOTSTRAP_SERVERS")
         self._stderr = tempfile.TemporaryFile()  # noqa: SIM115 (closed by _stop)
         try:
             self._process = _spawn(self._command, self._stderr)
@@ -159,7 +162,7 @@ class DevCluster:
         variables = {
             "SLUICE_ENDPOINTS": self.endpoints,
             "SLUICE_DEV_CLUSTER": str(self.directory),
-            "KAFKA_BOOTSTRAP_SERVERS": self.bootstrap_servers,
+            "KAFKA_BOOTSTRAP_SERVERS": self._other_kafka or self.bootstrap_servers,
             "AWS_ENDPOINT_URL": self.kinesis_url,
             **{f"AWS_ENDPOINT_URL_{service}": self.kinesis_url for service in _AWS_SERVICES},
             **dict.fromkeys(_AWS_SWITCHES, "false"),
