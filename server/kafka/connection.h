@@ -107,6 +107,7 @@ struct kafka_connection {
     struct caller caller; /* CALLER_NOBODY until it is authenticated */
     char account[13];
     bool has_codecs;             /* by ApiVersions, the client decodes all of Kafka's codecs */
+    bool assigns_from_cache;     /* the client does not refresh its metadata for a rebalance */
     struct kafka_sasl *sasl;     /* not NULL during a SASL exchange */
     char *principal;             /* of a session (session.h); otherwise NULL */
     uint64_t session_ends_ms;    /* by the monotonic clock */

@@ -140,7 +140,10 @@ void kafka_handle_api_versions(struct kafka_call *call)
 {
     const struct kafka_api_versions_request *request = call->request;
     if (request != NULL) { /* NULL: the request's version is unsupported */
-        call->connection->has_codecs = software_has_codecs(request->client_software_name);
+        const char *name = request->client_software_name;
+        call->connection->has_codecs = software_has_codecs(name);
+        call->connection->assigns_from_cache =
+            name != NULL && (strcmp(name, "apache-kafka-java") == 0 || strcmp(name, "kgo") == 0);
     }
     struct kafka_api_versions_response *response = call->response;
     KAFKA_ARRAY(call, response, api_keys, KAFKA_API_COUNT);

@@ -1,6 +1,7 @@
 /* See fetch_connection.h. */
 #include "server/kafka/fetch/fetch_connection.h"
 
+#include "server/kafka/connection.h"
 #include "server/kafka/fetch/fetch_session.h"
 #include "server/kafka/fetch/fetch_zone.h"
 #include "server/kafka/fetch/read_ahead.h"
@@ -13,6 +14,7 @@ enum {
     PARKED_WATCH_MS = 20000,    /* on this node only, where a long poll can be canceled */
     WATCH_BYTES = 64 << 10,     /* small, because all of a request's long polls may end at once */
     WATCH_BATCH_MAX = 32 << 10, /* reading more in vain costs more than a second request */
+    RECENT_GROWTH_S = 310,      /* the clients' metadata.max.age.ms; created_s is 10 s early */
     STREAMS_TRACKED_MAX = 16384,
     ESTIMATE_WINDOW_BYTES = 4 << 20
 };
@@ -47,9 +49,17 @@ struct fetch_connection *fetch_connection_of(struct kafka_call *call)
         struct fetch_connection *c = xmalloc(sizeof *c);
         *c = (struct fetch_connection){
             .lane = call->lane, .metrics = call->metrics, .caller = call->caller};
+        c->assigns_from_cache = call->connection->assigns_from_cache;
         *slot = (struct kafka_slot){c, release_connection};
     }
     return slot->state;
+}
+
+static bool has_grown_recently(const struct lane *l, const struct map_stream *s)
+{
+    const struct map_partition *last = &s->partitions[s->n_partitions - 1];
+    return last->added_version != 0 && last->n_shards > 0 &&
+           last->shards[0]->created_s + RECENT_GROWTH_S > env_wall_ms(l->env) / 1000;
 }
 
 bool fetch_connection_sees_growth(struct fetch_connection *c, const struct map_stream *s)
@@ -63,7 +73,8 @@ bool fetch_connection_sees_growth(struct fetch_connection *c, const struct map_s
         id_table_deinit(&c->partition_counts);
     }
     id_table_put(&c->partition_counts, key, (void *)(uintptr_t)s->n_partitions);
-    return previous != 0;
+    /* The stream may also have grown between the client's Metadata and its first Fetch. */
+    return previous != 0 || (c->assigns_from_cache && has_grown_recently(c->lane, s));
 }
 
 /* ---- long polls ---- */

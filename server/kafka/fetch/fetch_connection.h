@@ -42,11 +42,12 @@ struct fetch_connection {
     struct fetch_session *session; /* fetch_session.h; or NULL */
     unsigned unused_sessions;      /* created since a request last had a session id */
     size_t largest_batch;          /* of the recent ones, encoded */
+    bool assigns_from_cache;       /* as in struct kafka_connection */
 };
 
 /* Returns the state of the call's connection, and creates it if necessary. */
 struct fetch_connection *fetch_connection_of(struct kafka_call *call);
-/* Returns true once after the number of the stream's partitions has grown. */
+/* Returns true once if the client's metadata may lack some of the stream's partitions. */
 bool fetch_connection_sees_growth(struct fetch_connection *c, const struct map_stream *s);
 
 /* Returns the long poll at the read's offset, or NULL if there is none or it has a waiter. */

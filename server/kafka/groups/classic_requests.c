@@ -2,6 +2,7 @@
 #include "server/kafka/groups/capacity.h"
 #include "server/kafka/groups/classic.h"
 #include "server/kafka/groups/consumer.h"
+#include "server/kafka/groups/growth.h"
 #include "server/kafka/groups/mixed.h"
 
 enum {
@@ -288,6 +289,7 @@ int16_t kafka_classic_sync(struct kafka_group *g, struct kafka_group_op *op)
         }
         g->state = KAFKA_CLASSIC_STABLE;
         kafka_group_mark_dirty(g);
+        kafka_growth_note_assignments(g);
     }
     kafka_classic_fail_waiting(g, m, KAFKA_E_REBALANCE_IN_PROGRESS);
     m->sync = op;
@@ -309,6 +311,7 @@ int16_t kafka_classic_heartbeat(struct kafka_group *g, struct kafka_group_op *op
     if (error == 0 && g->consumer_protocol) {
         return kafka_mixed_heartbeat(g, m);
     }
+    kafka_growth_rebalance(g);
     if (error == 0 && g->state == KAFKA_CLASSIC_PREPARING) {
         return KAFKA_E_REBALANCE_IN_PROGRESS;
     }

@@ -4,7 +4,7 @@
 #include "server/kafka/groups/group.h"
 #include "server/lane/lane.h"
 
-enum { LOG_PERIOD_MS = 10000, DELETIONS_PER_PERIOD = 1000 };
+enum { LOG_PERIOD_MS = 10000, LINES_PER_PERIOD = 1000 };
 
 void kafka_event_log_report(void *arg, const struct kafka_group *g, enum kafka_group_event event,
                             const char *topic)
@@ -19,7 +19,7 @@ void kafka_event_log_report(void *arg, const struct kafka_group *g, enum kafka_g
     l->metrics.kafka_groups_evicted_total += evicted;
     l->metrics.kafka_offsets_evicted_total += evicted ? g->offsets.n : 0;
     if (!log_limit_ok(&events->limits[event], t->now_ms,
-                      undecided || over_share ? 1 : DELETIONS_PER_PERIOD, LOG_PERIOD_MS)) {
+                      undecided || over_share ? 1 : LINES_PER_PERIOD, LOG_PERIOD_MS)) {
         return;
     }
     char name[KAFKA_GROUP_NAME_MAX + 1];
@@ -29,6 +29,11 @@ void kafka_event_log_report(void *arg, const struct kafka_group *g, enum kafka_g
                  "a Kafka consumer group cannot grow: its creator has used their share of "
                  "the pool kafka_groups or kafka_group_bytes",
                  "account=%s group=\"%s\" user=%s", t->account, name, g->creator);
+        return;
+    }
+    if (event == KAFKA_EVENT_GROWN) {
+        log_info(&l->log, "rebalancing a Kafka consumer group that lacks added partitions",
+                 "account=%s group=\"%s\" topic=%s", t->account, name, topic);
         return;
     }
     if (undecided) {

@@ -136,6 +136,10 @@ struct kafka_group {
     char *creator; /* NULL: unknown */
     struct fair_share *groups_share, *bytes_share;
     size_t counted_bytes;
+
+    /* For growth.h. */
+    struct kafka_group_list followed; /* the assigned topics, by id */
+    uint64_t followed_map_version, growth_pause_end_ms;
 };
 
 void kafka_group_list_insert(struct kafka_group_list *list, size_t index, void *element);

@@ -95,18 +95,14 @@ static int16_t commit_partition(struct kafka_group *g, const struct map_stream *
     if (first != NULL && memcmp(first->topic_id, s->id, sizeof s->id) != 0) {
         return KAFKA_E_COORDINATOR_LOAD_IN_PROGRESS; /* the map has an earlier topic of this name */
     }
-    struct kafka_group_offset offset = {.topic = s->name,
-                                        .partition = (uint32_t)p->partition_index,
-                                        .offset = p->committed_offset,
-                                        .leader_epoch = p->committed_leader_epoch,
-                                        .metadata = p->committed_metadata,
-                                        .committed_ms = g->table->wall_ms,
-                                        .first_partitions = first != NULL ? first->first_partitions
-                                                                          : s->n_partitions,
-                                        .topic_created_ms = s->created_ms,
-                                        .map_version = g->table->map->version,
-                                        .dirty = true};
-    memcpy(offset.topic_id, s->id, sizeof s->id);
+    struct kafka_group_offset offset = kafka_group_offset_make(g, s);
+    offset.partition = (uint32_t)p->partition_index;
+    offset.offset = p->committed_offset;
+    offset.leader_epoch = p->committed_leader_epoch;
+    offset.metadata = p->committed_metadata;
+    if (first != NULL) {
+        offset.first_partitions = first->first_partitions;
+    }
     if (transaction != NULL) {
         return kafka_pending_offset_add(g, transaction, &offset);
     }

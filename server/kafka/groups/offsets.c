@@ -65,6 +65,21 @@ size_t kafka_group_offset_bytes(const struct kafka_group *g, const struct kafka_
     return o != NULL ? KAFKA_ITEM_COST + strlen(g->name) + strlen(o->topic) + o->metadata.len : 0;
 }
 
+struct kafka_group_offset kafka_group_offset_make(const struct kafka_group *g,
+                                                  const struct map_stream *s)
+{
+    struct kafka_group_offset offset = {.topic = s->name,
+                                        .offset = -1,
+                                        .leader_epoch = -1,
+                                        .committed_ms = g->table->wall_ms,
+                                        .first_partitions = s->n_partitions,
+                                        .topic_created_ms = s->created_ms,
+                                        .map_version = g->table->map->version,
+                                        .dirty = true};
+    memcpy(offset.topic_id, s->id, sizeof s->id);
+    return offset;
+}
+
 bool kafka_group_offset_admit(struct kafka_group *g, const struct kafka_group_offset *offset)
 {
     size_t index;

@@ -13,6 +13,9 @@ int16_t kafka_group_delete_offsets(struct kafka_group *g, struct kafka_group_op 
 
 /* ---- offsets.c ---- */
 
+/* Returns the offset -1 of the topic's partition 0, as a first commit would store it now. */
+struct kafka_group_offset kafka_group_offset_make(const struct kafka_group *g,
+                                                  const struct map_stream *s);
 /* Orders offsets by topic and partition. */
 int kafka_group_offset_compare(const void *a, const void *b);
 /* Returns the size that counts toward the limits, or 0 for NULL. */

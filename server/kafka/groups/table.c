@@ -5,6 +5,7 @@
 #include "server/kafka/groups/classic.h"
 #include "server/kafka/groups/consumer.h"
 #include "server/kafka/groups/describe.h"
+#include "server/kafka/groups/growth.h"
 #include "server/kafka/groups/items.h"
 #include "server/kafka/groups/mixed.h"
 #include "server/kafka/groups/offsets.h"
@@ -40,6 +41,7 @@ static void free_group(struct kafka_group *g)
         free(((struct kafka_group_topic *)g->topics.at[i])->partitions);
     }
     free_elements(&g->topics);
+    free_elements(&g->followed);
     free_elements(&g->offsets);
     free_elements(&g->parked);
     free_elements(&g->pending);
@@ -234,6 +236,7 @@ static int16_t dispatch(struct kafka_groups *t, struct kafka_group_op *op, const
         kafka_group_set_creator(g, op->user);
     }
     kafka_group_offsets_prune(g);
+    kafka_growth_check(g);
     return handlers[index].run(g, op);
 }
 
@@ -257,6 +260,7 @@ void kafka_groups_tick(struct kafka_groups *t)
     t->deadline_ms = UINT64_MAX;
     for (size_t i = t->groups.n; i-- > 0;) {
         struct kafka_group *g = t->groups.at[i];
+        kafka_growth_check(g);
         kafka_classic_expire_pending(g);
         if (g->consumer_protocol) {
             kafka_consumer_tick(g);
@@ -274,6 +278,7 @@ void kafka_groups_expire(struct kafka_groups *t, uint64_t expiry_ms)
         struct kafka_group *g = t->groups.at[i];
         kafka_group_offsets_prune(g);
         kafka_group_parked_expire(g, false);
+        kafka_growth_expire_markers(g);
         uint64_t retention_ms = g->offsets.n + g->parked.n > 0
                                     ? KAFKA_GROUP_RETENTION_MS + t->expiry_delay_ms
                                     : KAFKA_UNUSED_GROUP_RETENTION_MS;

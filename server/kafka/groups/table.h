@@ -84,6 +84,7 @@ enum kafka_group_event {
     KAFKA_EVENT_EVICTED,    /* the group is about to be deleted early */
     KAFKA_EVENT_UNDECIDED,  /* a member's pattern has skipped a topic */
     KAFKA_EVENT_OVER_SHARE, /* the group may not grow, because of its creator's share */
+    KAFKA_EVENT_GROWN,      /* the group is about to rebalance for added partitions */
     KAFKA_EVENT_KINDS
 };
 
@@ -96,7 +97,7 @@ struct kafka_groups {
     uint64_t expiry_delay_ms; /* extends the retention of offsets after a restore */
     uint64_t keep_deleted_ms; /* for which a deleted topic can be restored */
 
-    /* Optional. It must not change the table. `topic` is set only for KAFKA_EVENT_UNDECIDED. */
+    /* Optional. It must not change the table. `topic` is set only for UNDECIDED and GROWN. */
     void (*report)(void *arg, const struct kafka_group *g, enum kafka_group_event event,
                    const char *topic);
     void *report_arg;

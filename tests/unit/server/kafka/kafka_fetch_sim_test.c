@@ -230,6 +230,30 @@ STORY(a_split_fails_one_fetch_and_reads_follow_the_chain)
     CHECK(fetch_at(c, 0, 7).error == KAFKA_E_OFFSET_OUT_OF_RANGE);
 }
 
+static int first_fetch_error(struct world *w, const char *software)
+{
+    struct kafka_client *c = kafka_dial(w, 0);
+    const struct kafka_api_versions_request q = {.client_software_name = software,
+                                                 .client_software_version = "1"};
+    KAFKA_CALL(c, 3, &q);
+    int error = fetch_at(c, 0, 0).error;
+    CHECK(fetch_at(c, 0, 0).n == 5);
+    return error;
+}
+
+STORY(a_split_fails_the_first_fetch_of_clients_that_assign_from_a_cache)
+{
+    write_to(open_partitions(w, 3, 1), 0, numbered(0, 5));
+    run_ms(w, 1000);
+    CHECK(first_fetch_error(w, "kgo") == 0);
+    reshard(w, 0, NO_SHARD);
+    CHECK(first_fetch_error(w, "kgo") == RETRIABLE);
+    CHECK(first_fetch_error(w, "apache-kafka-java") == RETRIABLE);
+    CHECK(first_fetch_error(w, "librdkafka") == 0);
+    run_ms(w, 305000);
+    CHECK(first_fetch_error(w, "kgo") == 0);
+}
+
 static uint64_t waiting_fetches(struct world *w)
 {
     uint64_t n = 0;
@@ -436,6 +460,7 @@ int main(int argc, char **argv)
         cmocka_unit_test(k6_the_end_of_a_restored_shard_stays_valid_after_it_expires),
         cmocka_unit_test(k6_records_trimmed_from_a_later_shard_are_out_of_range),
         cmocka_unit_test(a_split_fails_one_fetch_and_reads_follow_the_chain),
+        cmocka_unit_test(a_split_fails_the_first_fetch_of_clients_that_assign_from_a_cache),
         cmocka_unit_test(long_polls_are_reused_and_end_with_the_connection),
         cmocka_unit_test(a_fetch_waits_for_min_bytes_until_max_wait),
         cmocka_unit_test(k11_only_the_first_batch_exceeds_max_bytes_and_no_partition_starves),

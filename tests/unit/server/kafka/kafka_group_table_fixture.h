@@ -150,7 +150,7 @@ static inline void count_event(void *arg, const struct kafka_group *g, enum kafk
 {
     (void)arg;
     (void)g;
-    assert_true((topic != NULL) == (event == KAFKA_EVENT_UNDECIDED));
+    assert_true((topic != NULL) == (event == KAFKA_EVENT_UNDECIDED || event == KAFKA_EVENT_GROWN));
     rig.events[event]++;
 }
 
