@@ -19,11 +19,10 @@ SERVER = {"bootstrap.servers": os.environ["KAFKA_BOOTSTRAP_SERVERS"], "log_level
 ON_SLUICE = os.environ["KAFKA_SERVER"] == "sluice"
 TOPIC = "shared"
 TIMEOUT_S = 120
-CLASSIC = {"heartbeat.interval.ms": 200}
 CONSUMER_GROUP = 'KIP-848 "ü"/*'
 GROUPS = {
-    "eager": CLASSIC | {"partition.assignment.strategy": "range"},
-    "cooperative": CLASSIC | {"partition.assignment.strategy": "cooperative-sticky"},
+    "eager": {"partition.assignment.strategy": "range"},
+    "cooperative": {"partition.assignment.strategy": "cooperative-sticky"},
     CONSUMER_GROUP: {"group.protocol": "consumer"},
 }
 
@@ -39,12 +38,7 @@ class Member:
     def __init__(self, group: str, subscription: str, like: str = "") -> None:
         self.group = group
         self.rebalances = 0
-        settings = {
-            "group.id": group,
-            "auto.offset.reset": "earliest",
-            "auto.commit.interval.ms": 200,
-            "topic.metadata.refresh.interval.ms": 1000,
-        }
+        settings = {"group.id": group, "auto.offset.reset": "earliest"}
         self.consumer = Consumer(SERVER | GROUPS[like or group] | settings)
         self.consumer.subscribe([subscription], on_assign=self.count, on_revoke=self.count)
 
@@ -103,6 +97,7 @@ def members_share_partitions() -> None:
     members.extend(Member(group, TOPIC) for group in GROUPS)
     await_shares(4)
     members.extend(Member(group, "^sha.*") for group in GROUPS)
+    await_shares(2)
     admin.create_partitions([NewPartitions(TOPIC, 6)])[TOPIC].result()
     await_shares(3)
     transfer_records(6)

@@ -58,7 +58,7 @@ async function writeAndResume() {
 
 // The pattern includes __consumer_offsets, and KafkaJS stops for good if it cannot read a topic.
 async function readAllTopics() {
-    const consumer = kafka.consumer({ groupId: 'all', maxWaitTimeInMs: 200 }), crashes = []
+    const consumer = kafka.consumer({ groupId: 'all' }), crashes = []
     let count = 0
     consumer.on(consumer.events.CRASH, e => crashes.push(e.payload.error.message))
     await consumer.connect()
@@ -90,7 +90,7 @@ async function begin(producer, n) {
 
 async function transactions() {
     await admin.createTopics({ topics: [{ topic: 'ledger', numPartitions: 1 }] })
-    const consumer = kafka.consumer({ groupId, maxWaitTimeInMs: 200 }), values = []
+    const consumer = kafka.consumer({ groupId }), values = []
     const [old, successor] = [0, 1].map(() => kafka.producer({ transactionalId: 'ledger' }))
     const clients = [consumer, old, successor]
     await Promise.all(clients.map(client => client.connect()))

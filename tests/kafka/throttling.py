@@ -143,6 +143,15 @@ def test_librdkafka() -> None:
     consumer.close()
 
 
+def test_default_batches() -> None:
+    """One batch of librdkafka's default size uses the quota of ten seconds."""
+    producer, errors = confluent_kafka.Producer(User("large").kafka([])), []
+    for line in LINES * 2:
+        producer.produce("large", line, on_delivery=lambda error, _: errors.append(error))
+    equal("all batches are accepted", (producer.flush(120), set(errors)), (0, {None}))
+    check("each is stored once", sluice("get", "large") == TEXT * 2)
+
+
 def test_cli() -> None:
     user = User("cli")
     began = time.monotonic()
@@ -309,6 +318,6 @@ if __name__ == "__main__":
     document = json.dumps({"Version": "2012-10-17", "Statement": POLICY})
     sluice("policy", "set", "team", "-", text=document)
     cases = "librdkafka cli boto3 colleagues subscription connections jobs advice dead_letters"
-    for case in sys.argv[1:] or [*cases.split(), "failover"]:
+    for case in sys.argv[1:] or [*cases.split(), "default_batches", "failover"]:
         globals()[f"test_{case}"]()
     finish("throttling")

@@ -36,12 +36,11 @@ def open_consumer(group: str, level: str = COMMITTED) -> confluent_kafka.Consume
             "isolation.level": level,
             "enable.auto.commit": False,
             "enable.partition.eof": True,
-            "fetch.wait.max.ms": 10,
         }
     )
 
 
-def open_producer(name: str, timeout_ms: int = 300000) -> confluent_kafka.Producer:
+def open_producer(name: str, timeout_ms: int = 60000) -> confluent_kafka.Producer:
     settings = {"transactional.id": name, "transaction.timeout.ms": timeout_ms}
     producer = confluent_kafka.Producer({"bootstrap.servers": SERVERS, **settings})
     producer.list_topics()

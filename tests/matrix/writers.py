@@ -147,7 +147,6 @@ def kafka(stream, records, codec, partition=None, begins=False):
         "compression.type": "none" if codec == "plain" else codec,
         "partitioner": "murmur2_random",
         "enable.idempotence": codec == "zstd",  # it delays the start by half a second
-        "request.timeout.ms": TIMEOUT_S * 1000,
         "linger.ms": 60_000,  # flush() sends one batch for each partition
     }
     if begins:  # some transactions must stay open for the whole test

@@ -111,9 +111,12 @@ public final class Worker {
         if (args[4].equals("polling")) {
             retrieval.retrievalSpecificConfig(new PollingConfig(stream, kinesis).idleTimeBetweenReadsInMillis(200));
         }
-        // Intervals are shorter than the defaults, so that a test does not wait for minutes.
-        var coordinator = all.coordinatorConfig().parentShardPollIntervalMillis(1000);
-        var leases = all.leaseManagementConfig().failoverTimeMillis(5000).shardSyncIntervalMillis(5000);
+        var coordinator = all.coordinatorConfig();
+        var leases = all.leaseManagementConfig();
+        // Shorter leases make a test stricter and faster. -Ddefaults=true keeps KCL's.
+        if (!Boolean.getBoolean("defaults")) {
+            leases.failoverTimeMillis(5000);
+        }
         Version.set(leases);
         Scheduler scheduler =
             new Scheduler(all.checkpointConfig(), coordinator, leases, all.lifecycleConfig(), all.metricsConfig(), all.processorConfig(), retrieval);

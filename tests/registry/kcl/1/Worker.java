@@ -86,8 +86,7 @@ public final class Worker {
         file = new FileWriter(args[3], StandardCharsets.UTF_8, true);
         // Intervals are shorter than the defaults, so that a test does not wait for minutes.
         KinesisClientLibConfiguration config = new KinesisClientLibConfiguration(args[0], args[1], new DefaultAWSCredentialsProviderChain(), args[2])
-            .withInitialPositionInStream(InitialPositionInStream.TRIM_HORIZON).withIdleTimeBetweenReadsInMillis(200).withFailoverTimeMillis(5000)
-            .withShardSyncIntervalMillis(5000).withParentShardPollIntervalMillis(1000);
+            .withInitialPositionInStream(InitialPositionInStream.TRIM_HORIZON).withIdleTimeBetweenReadsInMillis(200).withFailoverTimeMillis(5000);
         var worker = new com.amazonaws.services.kinesis.clientlibrary.lib.worker.Worker.Builder()
             .recordProcessorFactory(Processor::new).config(config)
             .kinesisClient(AmazonKinesisClientBuilder.standard().withEndpointConfiguration(endpoint("KINESIS")).build())

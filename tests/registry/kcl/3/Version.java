@@ -5,7 +5,10 @@ final class Version {
     static void set(LeaseManagementConfig leases) {
         // otherwise KCL queries the EC2 metadata address
         leases.workerUtilizationAwareAssignmentConfig().disableWorkerMetrics(true);
-        leases.dynamoDbLockBasedLeaderLeaseDurationInMillis(10000).dynamoDbLockBasedLeaderHeartbeatPeriodInMillis(3000);
+        if (!Boolean.getBoolean("defaults")) {
+            leases.dynamoDbLockBasedLeaderLeaseDurationInMillis(10000)
+                .dynamoDbLockBasedLeaderHeartbeatPeriodInMillis(3000);
+        }
     }
 
     private Version() {}
