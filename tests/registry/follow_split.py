@@ -1,0 +1,139 @@
+"""Measures how long a split delays records for consumers with default settings.
+
+Each consumer is a process that prints the numbers that it reads.
+"""
+
+import atexit
+import itertools
+import os
+import subprocess
+import sys
+import threading
+import time
+
+import boto3
+from checks import TIMEOUT_FACTOR, check, equal, finish, until
+from fixture import create, open_shards, range_of
+
+ENV, STREAM = os.environ, "growing"
+SERVERS = ENV["KAFKA_BOOTSTRAP_SERVERS"]
+DELAY_MAX_S = 120  # Kafka's clients refresh their metadata every 300 s
+JAVA = ["java", "-Xmx256m", "-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC", "-cp"]
+KCL = f"{ENV['COMPAT_KCL']}/3.5.1"
+LIBRDKAFKA = f"""
+import sys, confluent_kafka
+settings = dict(word.split("=") for word in sys.argv[2:])
+consumer = confluent_kafka.Consumer(settings | {{"bootstrap.servers": "{SERVERS}"}})
+consumer.subscribe([sys.argv[1]])
+while True:
+    message = consumer.poll()
+    if not message.error():
+        print(int(message.value()))
+"""
+KAFKA_PYTHON = f"""
+import kafka
+for message in kafka.KafkaConsumer("{STREAM}", group_id="python", bootstrap_servers="{SERVERS}"):
+    print(int(message.value))
+"""
+KAFKAJS = f"""
+const {{ Kafka }} = require("{ENV["COMPAT_MODULES"]}/node_modules/kafkajs")
+const kafka = new Kafka({{ brokers: {SERVERS.split(",")}, logLevel: 0 }})
+const consumer = kafka.consumer({{ groupId: "js" }})
+consumer.connect().then(() => consumer.subscribe({{ topic: "{STREAM}" }})).then(() =>
+    consumer.run({{ eachMessage: async (m) => console.log(String(m.message.value)) }}))
+"""
+
+
+def java(protocol):
+    tool = [*JAVA, ENV["COMPAT_CLASSPATH"], "org.apache.kafka.tools.consumer.ConsoleConsumer"]
+    group = ["--group", f"java-{protocol}", "--command-property", f"group.protocol={protocol}"]
+    return [*tool, "--bootstrap-server", SERVERS, "--topic", STREAM, *group]
+
+
+def librdkafka(group, *settings, topic=STREAM):
+    return [sys.executable, "-uc", LIBRDKAFKA, topic, f"group.id={group}", *settings]
+
+
+COMMANDS = {
+    "Java": java("classic"),
+    "Java, KIP-848": java("consumer"),
+    "librdkafka": librdkafka("eager"),
+    "librdkafka, KIP-848": librdkafka("new", "group.protocol=consumer"),
+    "librdkafka, cooperative, static, pattern, no commits": librdkafka(
+        "other",
+        "partition.assignment.strategy=cooperative-sticky",
+        "group.instance.id=one",
+        "enable.auto.commit=false",
+        topic="^grow.*",
+    ),
+    "franz-go": [f"{ENV['COMPAT_FRANZ']}/consumer", STREAM],
+    "kafka-python": [sys.executable, "-uc", KAFKA_PYTHON],
+    "KafkaJS": [ENV["COMPAT_NODE"], "-e", KAFKAJS],
+    "KCL": [
+        *JAVA,
+        f"{KCL}/classes:{KCL}/jars/*",
+        "-Ddefaults=true",
+        *f"Worker kcl {STREAM} one /dev/stdout pushed".split(),
+    ],
+}
+kinesis = boto3.client("kinesis", endpoint_url=ENV["AWS_ENDPOINT_URL_KINESIS"])
+numbers = itertools.count()
+received = {name: {} for name in COMMANDS}
+
+
+def consume(name):
+    with open(f"{ENV['COMPAT_WORK']}/{name}.log", "w") as log:
+        process = subprocess.Popen(
+            COMMANDS[name], stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=log, text=True
+        )
+    atexit.register(process.kill)
+    for line in process.stdout:
+        word = line.strip().rpartition(" ")[2]
+        if word.isdigit():
+            received[name].setdefault(int(word), time.monotonic())
+
+
+def put_round():
+    """Puts a record into each sixteenth of the hash range. Returns the time by record."""
+    batch = list(itertools.islice(numbers, 16))
+    records = [
+        {"PartitionKey": "k", "ExplicitHashKey": str((2 * i + 1) << 123), "Data": str(n)}
+        for i, n in enumerate(batch)
+    ]
+    results = kinesis.put_records(StreamName=STREAM, Records=records)["Records"]
+    sent = {n: time.monotonic() for n, r in zip(batch, results) if "ErrorCode" not in r}
+    time.sleep(1)
+    return sent
+
+
+def lagging(sent):
+    return [name for name, seen in received.items() if not all(n in seen for n in sent)]
+
+
+def split_and_measure(what, lose_node=False):
+    assert until(40, lambda: not lagging(put_round()), pause_s=3), lagging(put_round())
+    time.sleep(10)  # the coordinator's pause after the previous assignment
+    shard = max(open_shards(STREAM), key=lambda s: range_of(s)[1] - range_of(s)[0])
+    if lose_node:
+        subprocess.run([ENV["COMPAT_CLUSTER"], "kill", "3", "--dir", ENV["COMPAT_DIR"]], check=True)
+    middle = str(sum(range_of(shard)) // 2)
+    kinesis.split_shard(StreamName=STREAM, ShardToSplit=shard["ShardId"], NewStartingHashKey=middle)
+    time.sleep(0.2)
+    sent = {n: at for _ in range(8) for n, at in put_round().items()}
+    summary = kinesis.describe_stream_summary(StreamName=STREAM)["StreamDescriptionSummary"]
+    check(f"{what}: the split has ended", summary["StreamStatus"] == "ACTIVE" and sent)
+    until(DELAY_MAX_S / TIMEOUT_FACTOR, lambda: not lagging(sent))
+    equal(f"{what}: consumers that miss records", lagging(sent), [])
+    for name, seen in received.items():
+        delay = max(seen.get(n, float("inf")) - at for n, at in sent.items())
+        print(f"{what}: {name}: {delay:.1f} s", flush=True)
+
+
+create(STREAM, 2)
+for consumer in COMMANDS:
+    threading.Thread(target=consume, args=[consumer], daemon=True).start()
+split_and_measure("the first split")
+split_and_measure("the second split")
+split_and_measure("a split and a lost node", lose_node=True)
+subprocess.run([ENV["COMPAT_CLUSTER"], "start", "3", "--dir", ENV["COMPAT_DIR"]], check=True)
+finish("following splits")
