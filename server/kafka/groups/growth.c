@@ -14,7 +14,7 @@ struct kafka_followed_topic {
     uint32_t first_missing;
     uint32_t partitions; /* at the last comparison; 0 before the first */
     unsigned attempts;   /* since `partitions` has risen */
-    size_t reader;       /* the index of a member that reads it; valid while the group is stable */
+    size_t reader;       /* the index of a member that reads it; a conversion can outdate it */
     bool assigned;       /* only during a comparison */
 };
 
@@ -173,8 +173,9 @@ void kafka_growth_rebalance(struct kafka_group *g)
     }
     if (grown != NULL) {
         /* Java and franz-go assign from cached metadata, which only a failed Fetch refreshes. */
-        sluice_assert(grown->reader < g->members.n);
-        g->leader = g->members.at[grown->reader];
+        if (grown->reader < g->members.n) {
+            g->leader = g->members.at[grown->reader];
+        }
         kafka_group_report(g, KAFKA_EVENT_GROWN,
                            cluster_map_stream_by_id(g->table->map, grown->id)->name);
         kafka_classic_rebalance(g);
