@@ -185,7 +185,12 @@ static void stream_update(struct actions *a)
     need_if(a, retention && m->retention != SLUICE__STREAM_UPDATE__RETENTION__UP, &shorter);
     need_if(a, m->limits != 0, &limits);
     need_if(a, m->record_max != 0, &record);
-    need_if(a, m->mode != 0, &mode);
+    need_if(a, m->mode != 0 || m->set_max_shards || m->reset_peak, &mode);
+    if (m->set_max_shards) {
+        detail(a, "max shards %u%s", m->max_shards, m->reset_peak ? ", reset peak" : "");
+    } else if (m->reset_peak) {
+        detail(a, "reset peak");
+    }
     need_if(a, m->metrics_on != 0, &on);
     need_if(a, m->metrics_off != 0, &off);
     need_if(a, m->warm && m->mode == 0, &warm); /* UpdateStreamMode may set it, too */

@@ -89,7 +89,9 @@ enum { REPLICA_HOT_KEYS = 4 };
 /* What is written to a shard (server/shard/heat.h), as its leader tells it. */
 struct replica_heat {
     uint64_t bytes_per_s, records_per_s, refused_bytes_per_s, refused_records_per_s, observed_ms;
-    uint32_t load_permille, rest_permille; /* rest: of all keys but the hottest one */
+    uint32_t load_permille, rest_permille; /* rest: the load that a split can move */
+    uint32_t throttled_ms;
+    uint64_t busy_ago_ms;
     struct hash128 half;
     bool has_half, full;
     struct replica_hot_key { struct hash128 hash; char name[44]; uint32_t permille; } keys[REPLICA_HOT_KEYS];
@@ -187,7 +189,7 @@ struct stream_stats {
     bool on_demand;
     uint64_t capacity; /* bytes per second; only on demand */
     uint64_t bytes_per_s, records_per_s, throttled_per_s;
-    uint32_t open, closed, hot_keys;
+    uint32_t open, closed, hot_keys, max_shards;
     uint64_t decided[SCALING_REASON_LAST + 1];
 };
 /* Of the first settings.stream_metrics streams by account and name; malloc'ed, *n of them. NULL on any other node than the controller's leader. */

@@ -45,7 +45,7 @@ static int check_topic(struct call *call, const Sluice__TopicSettings *t, uint32
     if (t == NULL || record_max > RECORD_MAX_MOST) {
         return check_record_max(record_max, why);
     }
-    call->level = FEATURE_LEVEL_KAFKA;
+    call->level = (unsigned)max_u64(call->level, FEATURE_LEVEL_KAFKA);
     return topic_settings_check(t, hours, why);
 }
 
@@ -210,6 +210,12 @@ static int check_update(struct call *call, void *message, const char **why)
     }
     if (m->topic != NULL || m->distribution == SLUICE__STREAM_UPDATE__DISTRIBUTION__KAFKA) {
         call->level = FEATURE_LEVEL_KAFKA;
+    }
+    if (m->set_max_shards || m->reset_peak) {
+        call->level = FEATURE_LEVEL_SCALING_LIMITS;
+    }
+    if (m->max_shards > (m->set_max_shards ? STREAM_SHARDS_MAX : 0)) {
+        return invalid(why, "max_shards requires set_max_shards, and is limited to 10000");
     }
     if (m->replicas != 0) {
         return check_replicas(call, m, why);

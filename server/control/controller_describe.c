@@ -120,6 +120,7 @@ void controller_fill_stream(Sluice__StreamInfo *info, const struct cluster_map *
     info->record_max = s->settings.record_max;
     info->metrics = s->metrics;
     info->warm_mibps = s->warm_mibps;
+    info->max_shards = map_scaling_limits(s->scaling).max_shards;
     info->consumers = s->n_consumers;
     if (s->key_name != NULL) {
         info->key = s->key_name;

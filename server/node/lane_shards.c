@@ -260,6 +260,8 @@ static bool fill_heat(const struct shard *s, struct replica_heat *h)
     if (h->load_permille == 0 || rates.idle) {
         return false;
     }
+    h->throttled_ms = rates.throttled_ms;
+    h->busy_ago_ms = rates.busy_ago_ms;
     h->has_half = heat_cuts(s->heat, 1, &h->half) == 1;
     struct heat_key keys[HEAT_KEYS];
     unsigned n = heat_keys(s->heat, KEYS_LEAST_PERMILLE / 1000.0, keys);

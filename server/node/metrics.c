@@ -362,13 +362,16 @@ static void say_kinesis(struct strbuf *t, const struct kinesis_metrics *k)
       "Records written to the stream per second, averaged over about 30 seconds.") \
     X(throttled_per_s, "stream_throttled_records_per_second", "gauge", \
       "Records per second rejected by the stream's shard limits, averaged over about 30 seconds.") \
+    X(max_shards, "stream_max_shards", "gauge", \
+      "Maximum number of open shards in on-demand mode, or 0 if the stream has none.") \
     X(hot_keys, "stream_hot_keys", "gauge", \
       "Partition keys that account for most of a hot shard's load, so that splitting it would " \
       "not help.")
 
 static void say_streams(struct strbuf *t, const struct stream_stats *all, size_t n)
 {
-    static const char *const reasons[] = {[SCALING_HOT_SHARD] = "hot_shard", [SCALING_CAPACITY] = "capacity", [SCALING_COLD] = "cold"};
+    static const char *const reasons[] = {[SCALING_HOT_SHARD] = "hot_shard", [SCALING_CAPACITY] = "capacity", [SCALING_COLD] = "cold",
+                                          [SCALING_MAXIMUM] = "maximum"};
 #define X(field, metric, type, help) \
     say_head(t, metric, type, help); \
     for (size_t i = 0; i < n; i++) { \
@@ -400,7 +403,8 @@ static void say_streams(struct strbuf *t, const struct stream_stats *all, size_t
             all[i].name, all[i].account, all[i].closed);
     }
     say_head(t, "stream_scalings_total", "counter",
-             "Automatic splits (hot_shard, capacity) and merges (cold) of an on-demand stream.");
+             "Automatic splits (hot_shard, capacity) and merges (cold, maximum) of an on-demand "
+             "stream.");
     for (size_t i = 0; i < n; i++) {
         for (unsigned r = 0; r < ARRAY_LEN(reasons) && all[i].on_demand; r++) {
             strbuf_printf(

@@ -23,10 +23,10 @@ enum heat_dimension { BYTES, RECORDS, DIMENSIONS };
 
 struct heat {
     struct hash128 first, last;
-    double limit_per_s[DIMENSIONS]; /* the shard's limits per second */
-    uint64_t since_ms, base_ms;     /* base_ms is the time at which `unit` was 1 */
-    uint64_t refused_s;             /* the second that bit 0 of refused_bits stands for */
-    uint32_t refused_bits;          /* one bit per second, set if a batch was throttled in it */
+    double limit_per_s[DIMENSIONS];        /* the shard's limits per second */
+    uint64_t since_ms, base_ms;            /* base_ms is the time at which `unit` was 1 */
+    uint64_t first_refused_ms, refused_ms; /* bit 0 of refused_bits is the second of refused_ms */
+    uint32_t refused_bits; /* one bit per second, set if a batch was throttled in it */
     bool keep_names;
     double unit; /* weight of load in the current window */
     uint64_t random, window_ms;
@@ -34,7 +34,10 @@ struct heat {
     uint32_t counted, sample_every;
     struct batch_draws draws;
     double all[DIMENSIONS], refused[DIMENSIONS]; /* exact sums over all batches, not sampled */
-    double drawn[DIMENSIONS];                    /* sum of all buckets */
+    double pinned[DIMENSIONS];
+    double before_second[DIMENSIONS]; /* `all` at second_ms, when the current second began */
+    uint64_t second_ms, busy_end_ms;  /* busy_end_ms is 0 if no earlier second was busy */
+    double drawn[DIMENSIONS];         /* sum of all buckets */
     float buckets[DIMENSIONS][HEAT_BUCKETS];
     /* Hot key candidates; a free slot has rank 0. */
     struct hash128 keys[HEAT_KEYS];
@@ -74,7 +77,7 @@ struct heat *heat_new(const struct heat_options *o)
     h->first = o->first;
     h->last = o->last;
     heat_configure(h, o->limits, o->names);
-    h->since_ms = h->base_ms = h->window_ms = o->since_ms;
+    h->since_ms = h->base_ms = h->window_ms = h->second_ms = o->since_ms;
     h->unit = 1;
     h->sample_every = 1;
     return h;
@@ -101,6 +104,8 @@ static void scale_sums(struct heat *h, double by)
     for (unsigned d = 0; d < DIMENSIONS; d++) {
         h->all[d] *= by;
         h->refused[d] *= by;
+        h->pinned[d] *= by;
+        h->before_second[d] *= by;
         h->drawn[d] *= by;
         for (unsigned i = 0; i < HEAT_BUCKETS; i++) {
             h->buckets[d][i] *= (float)by;
@@ -174,6 +179,18 @@ static unsigned key_slot(struct heat *h, const struct batch_draw *d)
     return coldest;
 }
 
+/* Returns the end of the last busy second, which may be the current one, or 0. */
+static uint64_t find_busy_end_ms(const struct heat *h)
+{
+    for (unsigned d = 0; d < DIMENSIONS; d++) {
+        double load = (h->all[d] - h->before_second[d]) / h->unit;
+        if (load > h->limit_per_s[d] * HEAT_BUSY_PERCENT / 100) {
+            return h->second_ms + 1000;
+        }
+    }
+    return h->busy_end_ms;
+}
+
 struct batch_draws *heat_begin_batch(struct heat *h, uint64_t now_ms)
 {
     h->counted++;
@@ -182,6 +199,11 @@ struct batch_draws *heat_begin_batch(struct heat *h, uint64_t now_ms)
         h->sample_every = (uint32_t)(batches / HEAT_SAMPLED_BATCHES) + 1;
         h->counted = 0;
         h->window_ms = now_ms;
+        if (now_ms >= h->second_ms + 1000) {
+            h->busy_end_ms = find_busy_end_ms(h);
+            h->second_ms = now_ms;
+            memcpy(h->before_second, h->all, sizeof h->all);
+        }
         set_unit(h, now_ms);
     }
     /* Golden-ratio steps sample evenly, even if producers alternate in a fixed pattern. */
@@ -220,33 +242,53 @@ void heat_add(struct heat *h, const struct batch_header *batch)
     }
 }
 
+void heat_pin(struct heat *h, const struct batch_header *batch)
+{
+    h->pinned[BYTES] += h->unit * batch_header_weight(batch);
+    h->pinned[RECORDS] += h->unit * batch->record_count;
+}
+
 /* Returns refused_bits shifted so that bit 0 stands for `second`. */
 static uint32_t refused_bits_at(const struct heat *h, uint64_t second)
 {
-    uint64_t passed = second > h->refused_s ? second - h->refused_s : 0;
+    uint64_t passed = second - min_u64(second, h->refused_ms / 1000);
     return passed < 32 ? h->refused_bits << passed : 0;
 }
 
 void heat_refuse(struct heat *h, const struct batch_header *batch)
 {
-    uint64_t second = h->window_ms / 1000; /* the batch arrived in this window or just after it */
-    h->refused_bits = refused_bits_at(h, second) | 1;
-    h->refused_s = second;
+    uint64_t now_ms = h->window_ms; /* the batch arrived in this window or just after it */
+    if (h->refused_bits == 0 || now_ms >= h->refused_ms + HEAT_IDLE_MS) {
+        h->first_refused_ms = now_ms;
+    }
+    h->refused_bits = refused_bits_at(h, now_ms / 1000) | 1;
+    h->refused_ms = now_ms;
     h->refused[BYTES] += h->unit * batch_header_weight(batch);
     h->refused[RECORDS] += h->unit * batch->record_count;
 }
 
 /* ---- queries ---- */
 
-/* Returns the fraction of a dimension's load that does not come from the hottest key. */
-static double without_hottest(const struct heat *h, enum heat_dimension d)
+/* Returns the fraction of a dimension's load that a split can move. */
+static double movable_share(const struct heat *h, enum heat_dimension d)
 {
     enum heat_dimension leads = dominant_dimension(h);
     unsigned hottest = 0;
     for (unsigned i = 1; i < HEAT_KEYS; i++) {
         hottest = h->sums[leads][i] > h->sums[leads][hottest] ? i : hottest;
     }
-    return h->drawn[d] > 0 ? fmax(1 - h->sums[d][hottest] / h->drawn[d], 0) : 0;
+    if (h->drawn[d] <= 0) {
+        return 0;
+    }
+    return fmax(1 - fmax(h->sums[d][hottest] / h->drawn[d], h->pinned[d] / h->all[d]), 0);
+}
+
+static uint32_t measure_throttled_ms(const struct heat *h, uint64_t now_ms)
+{
+    enum heat_dimension d = dominant_dimension(h);
+    bool throttling = now_ms < h->refused_ms + HEAT_THROTTLED_MS &&
+                      h->refused[d] > h->all[d] * HEAT_THROTTLED_PERCENT / 100;
+    return throttling ? (uint32_t)min_u64(h->refused_ms - h->first_refused_ms + 1, UINT32_MAX) : 0;
 }
 
 void heat_rates(const struct heat *h, uint64_t now_ms, struct heat_rates *out)
@@ -263,14 +305,19 @@ void heat_rates(const struct heat *h, uint64_t now_ms, struct heat_rates *out)
         .refused_bytes_per_s = h->refused[BYTES] * per_s,
         .refused_records_per_s = h->refused[RECORDS] * per_s,
         .idle = now_ms >= h->window_ms + HEAT_IDLE_MS,
+        .throttled_ms = measure_throttled_ms(h, now_ms),
         .observed_ms = observed,
     };
+    uint64_t busy_end_ms = find_busy_end_ms(h);
+    if (busy_end_ms != 0) {
+        out->busy_ago_ms = now_ms > busy_end_ms ? now_ms - busy_end_ms : 1;
+    }
     uint32_t lately = refused_bits_at(h, now_ms / 1000) & ((1u << HEAT_FULL_WINDOW_S) - 1);
     out->full = __builtin_popcount(lately) >= HEAT_FULL_S;
     double bytes = out->bytes_per_s / h->limit_per_s[BYTES];
     double records = out->records_per_s / h->limit_per_s[RECORDS];
     out->load = fmax(bytes, records);
-    out->rest = fmax(bytes * without_hottest(h, BYTES), records * without_hottest(h, RECORDS));
+    out->rest = fmax(bytes * movable_share(h, BYTES), records * movable_share(h, RECORDS));
 }
 
 /* An interval of the range with evenly spread load, or a single key. */

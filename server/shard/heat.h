@@ -5,7 +5,7 @@
  * share of it. At high rates only some batches are sampled. Sums decay with a half-life of
  * HEAT_HALF_LIFE_MS. This finds the median key within a few percent, and every key with a tenth of
  * the load. Throttled batches count too, as unmet demand. A new load takes half a minute to show in
- * the sums, so saturation is detected separately, from the seconds in which batches were throttled.
+ * the sums, and a burst hardly shows, so throttling and busy seconds are tracked separately.
  *
  * A shard that is written to uses at most 4 KiB, others nothing. Used only on the shard's lane. */
 #ifndef SLUICE_HEAT_H
@@ -19,13 +19,16 @@
 
 enum {
     HEAT_HALF_LIFE_MS = 20000,
-    HEAT_IDLE_MS = 60000,      /* without a batch for this long, a shard is idle */
-    HEAT_BUCKETS = 256,        /* histogram buckets of equal width over the shard's range */
-    HEAT_KEYS = 16,            /* number of hot key candidates tracked */
-    HEAT_KEY_NAME = 40,        /* bytes of a partition key that are kept, for display only */
-    HEAT_CUTS = 15,            /* maximum number of split points from heat_cuts() */
-    HEAT_WINDOW_MS = 100,      /* window over which the batch rate is measured */
-    HEAT_SAMPLED_BATCHES = 10, /* approximate number of batches sampled per window */
+    HEAT_IDLE_MS = 60000,       /* without a batch for this long, a shard is idle */
+    HEAT_BUCKETS = 256,         /* histogram buckets of equal width over the shard's range */
+    HEAT_KEYS = 16,             /* number of hot key candidates tracked */
+    HEAT_KEY_NAME = 40,         /* bytes of a partition key that are kept, for display only */
+    HEAT_CUTS = 15,             /* maximum number of split points from heat_cuts() */
+    HEAT_WINDOW_MS = 100,       /* window over which the batch rate is measured */
+    HEAT_SAMPLED_BATCHES = 10,  /* approximate number of batches sampled per window */
+    HEAT_BUSY_PERCENT = 40,     /* a second is busy above this percentage of the shard's limit */
+    HEAT_THROTTLED_MS = 3000,   /* a shard counts as throttling for this long after a refusal */
+    HEAT_THROTTLED_PERCENT = 1, /* unless it has refused less than this share of its load */
     /* a shard is full if it throttled in this many of the last HEAT_FULL_WINDOW_S seconds */
     HEAT_FULL_S = 5,
     HEAT_FULL_WINDOW_S = 8 /* window of that test, long enough to ignore short bursts */
@@ -49,6 +52,9 @@ void heat_configure(struct heat *h, struct write_limits limits, bool names);
 struct batch_draws *heat_begin_batch(struct heat *h, uint64_t now_ms);
 /* Adds the batch from the last heat_begin_batch() to the load, with its samples. */
 void heat_add(struct heat *h, const struct batch_header *batch);
+/* Records that a batch already added was sent to a Kafka partition. One child continues the
+ * partition, so a split does not move such load. */
+void heat_pin(struct heat *h, const struct batch_header *batch);
 /* Records that a batch already added was throttled by the shard's limits. */
 void heat_refuse(struct heat *h, const struct batch_header *batch);
 
@@ -58,7 +64,10 @@ struct heat_rates {
     double load; /* fraction of the shard's limit, by bytes or records, whichever is higher */
     bool full;   /* the shard is saturated now, whatever the average load is */
     bool idle;   /* the writes have ended, and the rates are only their remains */
-    double rest; /* `load` without the hottest key */
+    double rest; /* `load` without the hottest key or the pinned load, whichever is larger */
+    /* time from the first to the last refusal, without gaps of HEAT_IDLE_MS; 0 unless throttling */
+    uint32_t throttled_ms;
+    uint64_t busy_ago_ms; /* time since the last busy second; 0 if there was none */
     uint64_t observed_ms; /* length of the observation; it restarts on a new leader */
 };
 void heat_rates(const struct heat *h, uint64_t now_ms, struct heat_rates *out);

@@ -360,6 +360,14 @@ static struct heat *heat_of(struct shard *s)
     return s->heat;
 }
 
+static void add_heat(struct shard *s, const struct put *put)
+{
+    heat_add(heat_of(s), &put->header);
+    if (put->kafka_bytes != 0) {
+        heat_pin(s->heat, &put->header);
+    }
+}
+
 bool shard_load(const struct shard *s, struct heat_rates *out)
 {
     uint64_t now_ms = env_now_ms(s->lane->env);
@@ -419,7 +427,7 @@ static bool step_put(struct shard *s, struct request *r)
         return true; /* not counted as heat, because more shards would not help */
     }
     if (put->state == PUT_NEW) {
-        heat_add(heat_of(s), &put->header);
+        add_heat(s, put);
     }
     if (!shard_clocks_heard(s) || lane_clock_ahead(s->lane)) {
         return false; /* perhaps all clocks are; it would get a time of before, and be trimmed at once if that is long ago */
@@ -645,7 +653,7 @@ void shard_put_count_queued(struct shard *s, const struct request *r)
                                     &found);
     }
     if (v == DEDUPE_NEW || v == DEDUPE_GAP) {
-        heat_add(heat_of(s), &put->header);
+        add_heat(s, put);
     }
 }
 

@@ -103,6 +103,9 @@
  * Feature level 16: an ADOPT whose stream has `replacing_below` replaces those of its live shards.
  *
  *   STREAM_REPLACING   16 B stream id | u8 done (0: begins with all present shards, 1: abandons it)
+ *   STREAM_CHANGE      ... | [u8 reset_peak | u8 set_max_shards | u32 max_shards, if either is set]
+ *   PARTITION          has the op WRITE_KEYLESS. That op and ADD pause only merges
+ *   SCALE              has the reason MAXIMUM
  *
  * Time and random choices ride in the entry; ids of groups and generations are given at apply from counters. */
 #ifndef SLUICE_CONTROLLER_ENTRY_H
@@ -181,7 +184,8 @@ enum reshard_step {
 enum partition_op {
     PARTITION_OP_ADD = 0,      /* raises the number of partitions to `target` */
     PARTITION_OP_WRITE = 1,    /* a producer writes to the partition `target` */
-    PARTITION_OP_SUPERSEDE = 2 /* the shard `target` has filled retention_bytes */
+    PARTITION_OP_SUPERSEDE = 2, /* the shard `target` has filled retention_bytes */
+    PARTITION_OP_WRITE_KEYLESS = 3 /* as WRITE, but the records have no keys */
 };
 
 struct controller_entry {
@@ -223,7 +227,8 @@ struct controller_entry {
     uint32_t level;
     /* STREAM_CREATE_WITH, STREAM_CHANGE */
     uint32_t warm_mibps, metrics_on, metrics_off;
-    bool warm;
+    uint32_t max_shards;
+    bool warm, set_max_shards, reset_peak;
     enum retention_way way;
     enum stream_mode mode;
     enum stream_distribution distribution; /* STREAM_CREATE_AUTO, STREAM_CHANGE_WITH */

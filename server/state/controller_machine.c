@@ -272,6 +272,8 @@ static void dispatch(struct controller_machine *m, const struct controller_entry
         ((e->restored || e->keys.restored) && m->level < FEATURE_LEVEL_RESTORE) ||
         (e->wanted_replicas != 0 && m->level < FEATURE_LEVEL_REPLICA_COUNT) ||
         (e->access.holder[0] != '\0' && m->level < FEATURE_LEVEL_HOLDERS) ||
+        ((e->set_max_shards || e->reset_peak || e->partition_op == PARTITION_OP_WRITE_KEYLESS) &&
+         m->level < FEATURE_LEVEL_SCALING_LIMITS) ||
         (e->spare_replica && m->level < FEATURE_LEVEL_SPARE_REPLICA) ||
         ((e->access.type == ACCESS_QUOTA || e->creator[0] != '\0') &&
          m->level < FEATURE_LEVEL_QUOTAS) ||

@@ -201,6 +201,12 @@ void machine_stream_change(struct controller_machine *m, const struct controller
     s->spread = on_demand && (e->distribution != DISTRIBUTION_SAME ? e->distribution == DISTRIBUTION_AUTO : s->spread);
     s->metrics = (s->metrics | e->metrics_on) & ~e->metrics_off;
     s->warm_mibps = e->warm ? e->warm_mibps : s->warm_mibps;
+    if (e->set_max_shards) {
+        map_scaling_set_max(&s->scaling, e->max_shards);
+    }
+    if (e->reset_peak) {
+        map_scaling_reset_peak(&s->scaling);
+    }
 }
 
 /* They count as tags and policies do. */

@@ -182,7 +182,14 @@ void machine_reshard_begin(struct controller_machine *m, const struct controller
         parent->reshard = x->id;
     }
     if (e->kind == CONTROLLER_SCALE) {
-        map_scaling_decided(&s->scaling, &(struct scaling_decision){.ms = m->time_ms, .reason = e->reason, .n_parents = (uint8_t)e->n_parents, .shard = e->parents[0]});
+        const struct scaling_decision d = {.ms = m->time_ms,
+                                           .reason = e->reason,
+                                           .n_parents = (uint8_t)e->n_parents,
+                                           .shard = e->parents[0]};
+        if (m->level >= FEATURE_LEVEL_SCALING_LIMITS) {
+            map_scaling_measure_period(&s->scaling, &d);
+        }
+        map_scaling_decided(&s->scaling, &d);
     } else if (e->kind == CONTROLLER_RESHARD_BEGIN) {
         s->status = STREAM_UPDATING;
     }

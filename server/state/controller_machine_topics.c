@@ -120,13 +120,19 @@ void machine_partition(struct controller_machine *m, const struct controller_ent
         r->code = add_partitions(m, s, e->target);
         break;
     case PARTITION_OP_WRITE:
+    case PARTITION_OP_WRITE_KEYLESS:
         partition_chains_want(s, e->target);
         break;
     case PARTITION_OP_SUPERSEDE:
         r->code = supersede_predecessors(s, e->target);
         break;
     }
-    if (r->code == SLUICE_E_OK && e->time_ms != 0) {
+    if (r->code != SLUICE_E_OK || e->time_ms == 0) {
+        return;
+    }
+    if (e->partition_op == PARTITION_OP_WRITE || m->level < FEATURE_LEVEL_SCALING_LIMITS) {
         s->scaling_paused_until_ms = e->time_ms;
+    } else {
+        map_scaling_pause_merges(&s->scaling, e->time_ms);
     }
 }

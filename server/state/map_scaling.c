@@ -6,6 +6,13 @@
 
 #include "proto/base.h"
 
+enum { HAS_LIMITS = 128 };
+
+static bool has_limits(const struct scaling_limits *l)
+{
+    return l->max_shards != 0 || l->period_ms != 0 || l->merges_paused_until_ms != 0;
+}
+
 struct map_scaling *map_scaling_ref(struct map_scaling *s)
 {
     if (s != NULL) {
@@ -27,6 +34,7 @@ static struct map_scaling *copy_for_write(struct map_scaling **s)
     struct map_scaling *new = xcalloc(1, sizeof *new);
     if (*s != NULL) {
         new->split_ms = (*s)->split_ms;
+        new->limits = (*s)->limits;
         new->n_peaks = (*s)->n_peaks;
         new->n_decisions = (*s)->n_decisions;
         memcpy(new->peaks, (*s)->peaks, sizeof new->peaks);
@@ -81,6 +89,33 @@ void map_scaling_decided(struct map_scaling **s, const struct scaling_decision *
     m->split_ms = d->n_parents == 1 ? d->ms : m->split_ms;
 }
 
+void map_scaling_measure_period(struct map_scaling **s, const struct scaling_decision *d)
+{
+    const struct map_scaling *m = *s;
+    if (m != NULL && m->n_decisions > 0 && d->reason == SCALING_HOT_SHARD &&
+        m->decisions[m->n_decisions - 1].reason == SCALING_COLD) {
+        uint32_t period_ms = (uint32_t)min_u64(d->ms - m->split_ms, UINT32_MAX);
+        copy_for_write(s)->limits.period_ms = period_ms;
+    }
+}
+
+void map_scaling_reset_peak(struct map_scaling **s)
+{
+    struct map_scaling *m = copy_for_write(s);
+    m->n_peaks = 0;
+    m->limits.period_ms = 0;
+}
+
+void map_scaling_set_max(struct map_scaling **s, uint32_t max_shards)
+{
+    copy_for_write(s)->limits.max_shards = max_shards;
+}
+
+void map_scaling_pause_merges(struct map_scaling **s, uint64_t until_ms)
+{
+    copy_for_write(s)->limits.merges_paused_until_ms = until_ms;
+}
+
 void map_scaling_encode(const struct map_scaling *s, struct out_buffer *out)
 {
     out_u64(out, s->split_ms);
@@ -90,12 +125,17 @@ void map_scaling_encode(const struct map_scaling *s, struct out_buffer *out)
         out_u32(out, s->peaks[i].kib_per_s);
         out_u32(out, s->peaks[i].records_per_s);
     }
-    out_u8(out, (uint8_t)s->n_decisions);
+    out_u8(out, (uint8_t)(s->n_decisions + (has_limits(&s->limits) ? HAS_LIMITS : 0)));
     for (unsigned i = 0; i < s->n_decisions; i++) {
         out_u64(out, s->decisions[i].ms);
         out_u8(out, (uint8_t)s->decisions[i].reason);
         out_u8(out, s->decisions[i].n_parents);
         out_u32(out, s->decisions[i].shard);
+    }
+    if (has_limits(&s->limits)) {
+        out_u32(out, s->limits.max_shards);
+        out_u32(out, s->limits.period_ms);
+        out_u64(out, s->limits.merges_paused_until_ms);
     }
 }
 
@@ -114,6 +154,8 @@ struct map_scaling *map_scaling_decode(struct cursor *c)
         c->bad |= i > 0 && p->day <= s->peaks[i - 1].day;
     }
     n = cursor_u8(c);
+    bool with_limits = n >= HAS_LIMITS;
+    n %= HAS_LIMITS;
     c->bad |= n > SCALING_DECISIONS;
     for (unsigned i = 0; i < n && !c->bad; i++) {
         struct scaling_decision *d = &s->decisions[s->n_decisions++];
@@ -123,6 +165,12 @@ struct map_scaling *map_scaling_decode(struct cursor *c)
         d->shard = cursor_u32(c);
         c->bad |= reason > SCALING_REASON_LAST || d->n_parents == 0 || d->n_parents > 2;
         d->reason = reason;
+    }
+    if (with_limits) {
+        s->limits.max_shards = cursor_u32(c);
+        s->limits.period_ms = cursor_u32(c);
+        s->limits.merges_paused_until_ms = cursor_u64(c);
+        c->bad |= !has_limits(&s->limits);
     }
     return s;
 }

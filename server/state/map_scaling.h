@@ -3,7 +3,11 @@
  *
  *   encoding = u64 split_ms
  *              | u8 n | n * (u32 day | u32 kib_per_s | u32 records_per_s)
- *              | u8 n | n * (u64 ms | u8 reason | u8 parents | u32 shard) */
+ *              | u8 n | n * (u64 ms | u8 reason | u8 parents | u32 shard)
+ *              | [u32 max_shards | u32 period_ms | u64 merges_paused_until_ms]
+ *
+ * The last part needs feature level 16. It is present if any of its fields is not 0, and then 128
+ * is added to the number of decisions. */
 #ifndef SLUICE_MAP_SCALING_H
 #define SLUICE_MAP_SCALING_H
 
@@ -13,10 +17,10 @@
 
 #include "proto/util/cursor.h"
 
-enum { SCALING_DAYS = 30, SCALING_DECISIONS = 10 };
+enum { SCALING_DAYS = 30, SCALING_DECISIONS = 10, FEATURE_LEVEL_SCALING_LIMITS = 16 };
 
-/* A stream's peak load on one day. Days count from the epoch on the reporting leader's clock; the
- * setting time-scale shortens them. */
+/* A stream's highest sustained load on one day. Days count from the epoch on the reporting leader's
+ * clock; the setting time-scale shortens them. */
 struct scaling_peak {
     uint32_t day, kib_per_s, records_per_s;
 };
@@ -25,13 +29,22 @@ enum scaling_reason {
     SCALING_HOT_SHARD = 0, /* a shard near its limit was split */
     SCALING_CAPACITY = 1,  /* the stream needed more shards for its capacity */
     SCALING_COLD = 2,      /* adjacent cold shards were merged */
-    SCALING_REASON_LAST = SCALING_COLD
+    SCALING_MAXIMUM = 3,   /* shards were merged because the stream was above its maximum */
+    SCALING_REASON_LAST = SCALING_MAXIMUM
 };
 struct scaling_decision {
     uint64_t ms; /* timestamp in the controller's log */
     enum scaling_reason reason;
     uint8_t n_parents;
     uint32_t shard; /* first parent shard */
+};
+
+struct scaling_limits {
+    uint32_t max_shards; /* 0: no maximum */
+    /* Time between the last two splits that had merges between them, or 0. Those merges came too
+     * early for the load's period. */
+    uint32_t period_ms;
+    uint64_t merges_paused_until_ms; /* Kafka producers need a shard for every partition */
 };
 
 struct map_scaling {
@@ -42,6 +55,7 @@ struct map_scaling {
     unsigned n_peaks;
     struct scaling_decision decisions[SCALING_DECISIONS]; /* oldest first */
     unsigned n_decisions;
+    struct scaling_limits limits;
 };
 
 /* Takes a reference and returns s. NULL stands for a stream without scaling history. */
@@ -53,6 +67,18 @@ void map_scaling_peak(struct map_scaling **s, const struct scaling_peak *p);
 /* records that the stream became on-demand at `ms` */
 void map_scaling_began(struct map_scaling **s, uint64_t ms);
 void map_scaling_decided(struct map_scaling **s, const struct scaling_decision *d);
+/* Updates limits.period_ms. Call it before map_scaling_decided(). */
+void map_scaling_measure_period(struct map_scaling **s, const struct scaling_decision *d);
+/* Forgets the peaks and the period. */
+void map_scaling_reset_peak(struct map_scaling **s);
+void map_scaling_set_max(struct map_scaling **s, uint32_t max_shards);
+void map_scaling_pause_merges(struct map_scaling **s, uint64_t until_ms);
+
+/* Returns the limits, which are all 0 if `s` is NULL. */
+static inline struct scaling_limits map_scaling_limits(const struct map_scaling *s)
+{
+    return s != NULL ? s->limits : (struct scaling_limits){0};
+}
 
 void map_scaling_encode(const struct map_scaling *s, struct out_buffer *out);
 struct map_scaling *map_scaling_decode(struct cursor *c); /* errors are recorded in the cursor */

@@ -332,6 +332,8 @@ STREAMS = [
     update("limits", "sluice:UpdateStreamLimits", {"limits": "OFF"}),
     update("record-size", "kinesis:UpdateMaxRecordSize", {"record_max": 2 << 20}),
     update("mode", "kinesis:UpdateStreamMode", {"mode": "ON_DEMAND"}, fresh="stream"),
+    update("max-shards", "kinesis:UpdateStreamMode", {"set_max_shards": True}),
+    update("reset-peak", "kinesis:UpdateStreamMode", {"reset_peak": True}),
     update("metrics-on", "kinesis:EnableEnhancedMonitoring", {"metrics_on": 1}),
     update("metrics-off", "kinesis:DisableEnhancedMonitoring", {"metrics_off": 1}),
     update(

@@ -50,7 +50,8 @@ static bool stream_is_valid(const Sluice__StreamInfo *s)
     bool named = known && account_ok(s->account) && s->id.len == 16;
     bool sized = s->shard_count >= 1 && s->shard_count <= STREAM_SHARDS_MAX &&
                  replica_count_is_valid(s->replicas, s->wanted_replicas) &&
-                 s->warm_mibps <= STREAM_SHARDS_MAX && s->record_max <= RECORD_MAX_MOST;
+                 s->warm_mibps <= STREAM_SHARDS_MAX && s->max_shards <= STREAM_SHARDS_MAX &&
+                 s->record_max <= RECORD_MAX_MOST;
     bool keyed = s->key_id.len == (s->key[0] != '\0' ? 16 : 0) && strlen(s->key) <= KEY_NAME_BYTES;
     return named && sized && keyed && (s->on_demand ? !s->by_partition : !s->spread) &&
            (s->metrics & ~(uint32_t)METRICS_ALL) == 0;
@@ -78,6 +79,10 @@ static int check_backup_stream(struct restore *x, const Sluice__BackupStream *b)
             query_columns_get_feature_level(s->columns->columns, s->columns->n_columns)) {
         return refuse_stream(x, SLUICE_E_NOT_SUPPORTED,
                              "the stream's columns have newer types: upgrade all nodes first");
+    }
+    if (s->max_shards != 0 && x->call->c->map->level < FEATURE_LEVEL_SCALING_LIMITS) {
+        return refuse_stream(x, SLUICE_E_NOT_SUPPORTED,
+                             "the stream has a maximum number of shards: upgrade all nodes first");
     }
     if (s->topic != NULL && x->call->c->map->level < FEATURE_LEVEL_KAFKA) {
         return refuse_stream(x, SLUICE_E_NOT_SUPPORTED,
@@ -210,6 +215,12 @@ static int complete_stream(struct restore *x, const struct map_stream *s)
     declaration.formats = record_formats_are_plain(b->stream->formats) ? NULL : b->stream->formats;
     if (s->columns == NULL && (declaration.n_columns > 0 || declaration.formats != NULL)) {
         stream_declaration_propose(x->call, s, &declaration, NULL, stream_entry_applied);
+    } else if (b->stream->max_shards != 0 && map_scaling_limits(s->scaling).max_shards == 0) {
+        struct controller_entry e = {.kind = CONTROLLER_STREAM_CHANGE,
+                                     .set_max_shards = true,
+                                     .max_shards = b->stream->max_shards};
+        memcpy(e.stream_id, s->id, sizeof e.stream_id);
+        call_propose(x->call, &e, stream_entry_applied);
     } else if (unrelated != NULL) {
         snprintf(
             x->text, sizeof x->text,

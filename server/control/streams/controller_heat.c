@@ -18,6 +18,8 @@ void heat_fill_reply(const struct replica_heat *h, Sluice__ShardHeat *m, Sluice_
     m->rest_permille = h->rest_permille;
     m->observed_ms = h->observed_ms;
     m->full = h->full;
+    m->throttled_ms = h->throttled_ms;
+    m->busy_ago_ms = h->busy_ago_ms;
     if (h->has_half) {
         m->half = (ProtobufCBinaryData){.len = 16, .data = (uint8_t *)(uintptr_t)h->half.b};
     }
@@ -41,6 +43,8 @@ void heat_take(const Sluice__ShardHeat *m, struct replica_heat *h)
                                .observed_ms = m->observed_ms,
                                .load_permille = m->load_permille,
                                .rest_permille = m->rest_permille,
+                               .throttled_ms = m->throttled_ms,
+                               .busy_ago_ms = m->busy_ago_ms,
                                .has_half = m->half.len == 16,
                                .full = m->full};
     if (h->has_half) {

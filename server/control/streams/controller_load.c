@@ -138,6 +138,11 @@ static void reply_with_load(struct call *call, const struct map_stream *s)
     if (s->on_demand && s->scaling_paused_until_ms > x->reply.now_ms) {
         x->reply.paused_until_ms = s->scaling_paused_until_ms;
     }
+    const struct scaling_limits scaling = map_scaling_limits(s->scaling);
+    x->reply.max_shards = scaling.max_shards;
+    if (s->on_demand && scaling.merges_paused_until_ms > x->reply.now_ms) {
+        x->reply.merges_paused_until_ms = scaling.merges_paused_until_ms;
+    }
     if (!s->settings.limits_off) {
         const struct write_limits limits = settings_write_limits(call->c->settings);
         x->reply.shard_bytes_per_s = limits.bytes_per_s;
@@ -187,6 +192,7 @@ static void collect_stream_stats(const struct controller *c, const struct map_st
 {
     out->on_demand = s->on_demand;
     out->open = s->n_open;
+    out->max_shards = map_scaling_limits(s->scaling).max_shards;
     out->closed = s->n_shards - s->n_open;
     snprintf(out->name, sizeof out->name, "%s", s->name);
     snprintf(out->account, sizeof out->account, "%s", s->account);
@@ -194,13 +200,11 @@ static void collect_stream_stats(const struct controller *c, const struct map_st
         struct scaling_shard is;
         scaling_look_at(c, s->open[i], &is);
         out->hot_keys += scaling_held_by_key(&is);
+        out->bytes_per_s += is.accepted_bytes_per_s;
+        out->records_per_s += is.accepted_records_per_s;
         const struct actual_group *a = actual_group(c, s->open[i]->group);
         if (group_led(c, a) && a->heat != NULL) {
-            const struct replica_heat *h = a->heat;
-            out->bytes_per_s += h->bytes_per_s - min_u64(h->bytes_per_s, h->refused_bytes_per_s);
-            out->records_per_s +=
-                h->records_per_s - min_u64(h->records_per_s, h->refused_records_per_s);
-            out->throttled_per_s += h->refused_records_per_s;
+            out->throttled_per_s += a->heat->refused_records_per_s;
         }
     }
     const struct stream_events *events = stream_events(&c->rec.events, s);

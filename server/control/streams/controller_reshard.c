@@ -136,19 +136,6 @@ static int check(const struct map_stream *s, const Sluice__StreamReshard *m, str
     }
 }
 
-/* A Kafka producer's next write to an idle partition would split a shard again. */
-static int check_kafka_producers(struct controller *c, const struct map_stream *s, uint32_t target,
-                                 char err[ERR_MAX])
-{
-    if (target >= reshard_open_count(s) || controller_time(c) >= s->scaling_paused_until_ms) {
-        return SLUICE_E_OK;
-    }
-    return err_code(SLUICE_E_INVALID, err,
-                    "stream %.64s cannot have %u shards: Kafka producers have written to it in the "
-                    "last hour, and need a shard for each of its %u partitions",
-                    s->name, target, s->n_partitions);
-}
-
 bool reshard_place(struct controller *c, const struct map_stream *s, struct controller_entry *e)
 {
     e->shards = reshard_children(e);
@@ -175,7 +162,7 @@ void lead_reshard(struct call *call)
         code = s == NULL ? SLUICE_E_NOT_FOUND : check(s, m, &e, why, sizeof why);
     }
     if (code == SLUICE_E_OK && e.kind == CONTROLLER_RESHARD_TARGET) {
-        code = check_kafka_producers(c, s, e.target, why);
+        code = scaling_check_shrinking(c, s, e.target, why);
     }
     if (!before && code == SLUICE_E_OK) {
         memcpy(e.request_id, m->request_id.data, 16);

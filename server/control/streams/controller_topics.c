@@ -6,6 +6,7 @@
 #include "proto/util/err.h"
 #include "server/control/streams/write_notice.h"
 #include "server/state/map_partitions.h"
+#include "server/state/scaling_plan.h"
 
 enum { CONFIG_NAME_MAX = 128 };
 
@@ -180,16 +181,22 @@ void lead_partitions(struct call *call, const Sluice__StreamReshard *m, const st
         return;
     }
     if (m->kind != SLUICE__STREAM_RESHARD__KIND__KAFKA_WRITE) {
+        if (!scaling_admits_partitions(s, m->target, call->reason)) {
+            call_error(call, SLUICE_E_LIMIT, call->reason);
+            return;
+        }
         e.partition_op = PARTITION_OP_ADD;
         memcpy(e.request_id, m->request_id.data, sizeof e.request_id);
         call_propose(call, &e, on_partitions_added);
         return;
     }
     const struct map_partition *p = map_partition(s, m->target);
+    bool keyed = !m->keyless || call->c->map->level < FEATURE_LEVEL_SCALING_LIMITS;
     if (p == NULL) {
         call_error(call, SLUICE_E_NOT_FOUND, "no such partition");
-    } else if ((map_partition_is_idle(p) && !p->wanted) || s->scaling_paused_until_ms < needed_ms) {
-        e.partition_op = PARTITION_OP_WRITE;
+    } else if ((map_partition_is_idle(p) && !p->wanted) ||
+               write_notice_pause_end_ms(s, keyed) < needed_ms) {
+        e.partition_op = keyed ? PARTITION_OP_WRITE : PARTITION_OP_WRITE_KEYLESS;
         call_propose(call, &e, on_write_recorded);
     } else { /* another node has sent the same notice */
         on_write_recorded(call, &(struct controller_result){0});

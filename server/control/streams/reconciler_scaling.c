@@ -11,6 +11,7 @@
 #include "proto/base.h"
 #include "server/control/streams/stream_events.h"
 #include "server/control/streams/streams_impl.h"
+#include "server/control/streams/write_notice.h"
 #include "server/state/stream_quota.h"
 
 enum {
@@ -36,6 +37,7 @@ void scaling_look_at(const struct controller *c, const struct map_shard *s,
         return;
     }
     uint64_t now = controller_now(c);
+    out->busy_ago_ms = a->busy_ago_ms != 0 ? a->busy_ago_ms + (now - a->busy_seen_ms) : 0;
     const struct replica_heat *h = a->heat;
     if (h == NULL) {
         out->observed_ms = now - a->since_ms;
@@ -44,6 +46,10 @@ void scaling_look_at(const struct controller *c, const struct map_shard *s,
     out->observed_ms = h->observed_ms + (now - a->heat_ms);
     out->load_permille = h->load_permille;
     out->full = h->full;
+    out->throttled_ms = h->throttled_ms;
+    out->accepted_bytes_per_s = h->bytes_per_s - min_u64(h->bytes_per_s, h->refused_bytes_per_s);
+    out->accepted_records_per_s =
+        h->records_per_s - min_u64(h->records_per_s, h->refused_records_per_s);
     out->rest_permille = h->rest_permille;
     out->key_permille = h->n_keys > 0 ? h->keys[0].permille : 0;
     if (!scaling_at_middle(c)) {
@@ -61,37 +67,6 @@ static uint32_t today(struct controller *c)
     return (uint32_t)(controller_time(c) / (DAY_MS / scale_of(c)));
 }
 
-/* Returns the share of a shard's load that more shards could absorb, in thousandths. What a single
- * key writes above the shard limit is throttled regardless of the number of shards. */
-static uint32_t divisible_permille(const struct replica_heat *h)
-{
-    uint64_t load = h->load_permille;
-    uint64_t too_much = 0;
-    for (unsigned i = 0; i < h->n_keys; i++) {
-        uint64_t of_key = load * h->keys[i].permille / 1000;
-        too_much += of_key > 1000 ? of_key - 1000 : 0;
-    }
-    return too_much < load ? (uint32_t)((load - too_much) * 1000 / load) : 1000;
-}
-
-static void measure_stream_load(struct controller *c, const struct map_stream *s,
-                                struct scaling_peak *out)
-{
-    uint64_t bytes = 0;
-    uint64_t records = 0;
-    for (unsigned i = 0; i < s->n_open; i++) {
-        const struct actual_group *a = actual_group(c, s->open[i]->group);
-        if (group_led(c, a) && a->heat != NULL) {
-            uint32_t part = divisible_permille(a->heat);
-            bytes += a->heat->bytes_per_s * part / 1000;
-            records += a->heat->records_per_s * part / 1000;
-        }
-    }
-    *out = (struct scaling_peak){.day = today(c),
-                                 .kib_per_s = (uint32_t)min_u64(bytes >> 10, UINT32_MAX),
-                                 .records_per_s = (uint32_t)min_u64(records, UINT32_MAX)};
-}
-
 static uint32_t get_shard_limit(const struct controller *c, const struct map_stream *s)
 {
     char unused[ERR_MAX];
@@ -100,12 +75,10 @@ static uint32_t get_shard_limit(const struct controller *c, const struct map_str
     return (uint32_t)min_u64(stream_quota_shards(s) + more, STREAM_SHARDS_MAX);
 }
 
-bool scaling_look(struct controller *c, const struct map_stream *s, struct scaling_input *in,
-                  struct scaling_plan *plan)
+/* The caller frees in->shards. */
+static void collect_input(struct controller *c, const struct map_stream *s,
+                          struct scaling_input *in)
 {
-    if (!s->on_demand || s->n_open == 0) {
-        return false;
-    }
     struct scaling_shard *shards = xcalloc(s->n_open, sizeof *shards);
     for (unsigned i = 0; i < s->n_open; i++) {
         scaling_look_at(c, s->open[i], &shards[i]);
@@ -126,44 +99,55 @@ bool scaling_look(struct controller *c, const struct map_stream *s, struct scali
                                  .scale = scale_of(c),
                                  .closed = s->n_shards - s->n_open,
                                  .closed_max = crowded ? 0 : CLOSED_MAX,
-                                 .shards_max = STREAM_SHARDS_MAX};
+                                 .shards_max = STREAM_SHARDS_MAX,
+                                 .max_shards = map_scaling_limits(s->scaling).max_shards,
+                                 .period_ms = map_scaling_limits(s->scaling).period_ms,
+                                 .splits_paused = now < write_notice_pause_end_ms(s, true),
+                                 .merges_paused = now < write_notice_pause_end_ms(s, false)};
+}
+
+static void compute_plan(struct controller *c, struct scaling_input *in, struct scaling_plan *plan)
+{
+    const struct map_stream *s = in->stream;
+    const struct stream_events *x = stream_events(&c->rec.events, s);
+    if (x != NULL) {
+        in->demand = x->meter.demand;
+    }
     scaling_plan(in, plan);
     if (plan->n_steps > 0 && quota_state_any(c->map->access)) { /* counting shards takes time */
         in->shards_max = get_shard_limit(c, s);
         scaling_plan(in, plan);
     }
-    if (now < s->scaling_paused_until_ms) {
-        plan->n_steps = 0; /* a split would move Kafka's keys, and not relieve a hot partition */
+}
+
+bool scaling_look(struct controller *c, const struct map_stream *s, struct scaling_input *in,
+                  struct scaling_plan *plan)
+{
+    if (!s->on_demand || s->n_open == 0) {
+        return false;
     }
+    collect_input(c, s, in);
+    compute_plan(c, in, plan);
     return true;
 }
 
 /* ---- acting on the plan ---- */
 
-static const struct scaling_peak *known_peak(const struct map_stream *s, uint32_t day)
+static void measure_demand(struct controller *c, const struct scaling_input *in)
 {
-    const struct map_scaling *m = s->scaling;
-    return m != NULL && m->n_peaks > 0 && m->peaks[m->n_peaks - 1].day == day
-               ? &m->peaks[m->n_peaks - 1]
-               : NULL;
-}
-
-static void record_daily_peak(struct controller *c, const struct map_stream *s)
-{
-    struct scaling_peak now;
-    measure_stream_load(c, s, &now);
-    const struct scaling_peak *known = known_peak(s, now.day);
-    uint64_t kib = known != NULL ? (uint64_t)known->kib_per_s * 11 / 10 : 0;
-    uint64_t records = known != NULL ? (uint64_t)known->records_per_s * 11 / 10 : 0;
-    /* A peak below half of one shard's limit needs no entry, because the capacity always exceeds
-     * it. */
-    const struct write_limits limits = settings_write_limits(c->settings);
-    if (now.kib_per_s > max_u64(kib, limits.bytes_per_s >> 11) ||
-        now.records_per_s > max_u64(records, limits.records_per_s / 2)) {
-        struct controller_entry e = {.kind = CONTROLLER_STREAM_LOAD, .peak = now};
-        memcpy(e.stream_id, s->id, 16);
+    struct scaling_meter *meter = &stream_events_get_or_create(&c->rec.events, in->stream)->meter;
+    struct scaling_peak peak;
+    scaling_meter_sample(meter, in, controller_now(c));
+    if (scaling_meter_find_peak(meter, in, &peak)) {
+        struct controller_entry e = {.kind = CONTROLLER_STREAM_LOAD, .peak = peak};
+        memcpy(e.stream_id, in->stream->id, 16);
         reconciler_propose(c, &e);
     }
+}
+
+void scaling_reset_meter(struct controller *c, const struct map_stream *s)
+{
+    stream_events_get_or_create(&c->rec.events, s)->meter = (struct scaling_meter){0};
 }
 
 static void report_hot_keys(struct controller *c, const struct scaling_input *in)
@@ -206,7 +190,8 @@ static bool propose_scaling_step(struct controller *c, const struct map_stream *
                                  const struct scaling_step *step)
 {
     static const char *const reasons[] = {"a shard is near its limit", "the stream needs capacity",
-                                          "adjacent shards are idle"};
+                                          "adjacent shards are idle",
+                                          "the stream is above its maximum"};
     struct controller_entry e = {.kind = CONTROLLER_SCALE,
                                  .n_parents = step->plan.n_parents,
                                  .at = step->plan.at,
@@ -223,20 +208,13 @@ static bool propose_scaling_step(struct controller *c, const struct map_stream *
     return begun;
 }
 
-void reconcile_scaling(struct controller *c, const struct map_stream *s)
+static void scale_stream(struct controller *c, struct scaling_input *in)
 {
-    if (!c->rec.scaling_due || s->status != STREAM_ACTIVE ||
-        c->map->level < FEATURE_LEVEL_SCALING) {
-        return;
-    }
-    record_daily_peak(c, s); /* also for provisioned streams, which may become on-demand later */
-    struct scaling_input in;
+    const struct map_stream *s = in->stream;
     struct scaling_plan plan;
-    if (!scaling_look(c, s, &in, &plan)) {
-        return;
-    }
+    compute_plan(c, in, &plan);
     report_capacity(c, s, plan.capacity);
-    report_hot_keys(c, &in);
+    report_hot_keys(c, in);
     unsigned begun = 0;
     while (begun < plan.n_steps && s->n_reshards + begun < RESHARDS_MAX &&
            propose_scaling_step(c, s, &plan.steps[begun])) {
@@ -246,6 +224,20 @@ void reconcile_scaling(struct controller *c, const struct map_stream *s)
         reconciler_note(c,
                         "stream %.40s: %u of its shards will be split or merged to match its load",
                         s->name, plan.n_steps);
+    }
+}
+
+void reconcile_scaling(struct controller *c, const struct map_stream *s)
+{
+    if (!c->rec.scaling_due || s->status == STREAM_DELETING || s->n_open == 0 ||
+        c->map->level < FEATURE_LEVEL_SCALING) {
+        return;
+    }
+    struct scaling_input in;
+    collect_input(c, s, &in);
+    measure_demand(c, &in); /* also for provisioned streams, which may become on-demand later */
+    if (s->on_demand && s->status == STREAM_ACTIVE) {
+        scale_stream(c, &in);
     }
     free((void *)(uintptr_t)in.shards);
 }

@@ -11,7 +11,7 @@
 #include "server/log.h"
 #include "server/placement/planner.h"
 #include "server/state/cluster_map.h"
-#include "server/state/map_scaling.h"
+#include "server/state/scaling_meter.h"
 
 enum { STREAM_EVENTS_KEPT = 10, STREAM_EVENT_NAME = 44, STREAM_EVENT_REPEAT_MS = 600000 };
 
@@ -41,6 +41,7 @@ struct stream_events {
     struct stream_event *last;                 /* the n most recent events, oldest first */
     unsigned n;
     struct log_limit hot_keys;
+    struct scaling_meter meter;
 };
 
 /* Returns the events of a stream, or NULL if there are none. */

@@ -54,6 +54,12 @@ void lead_reshard(struct call *call);
 void reconcile_reshards(struct controller *c, const struct map_stream *s);
 /* Splits and merges the shards of an on-demand stream by their load. */
 void reconcile_scaling(struct controller *c, const struct map_stream *s);
+/* Returns 0, or an error code and `err` if the stream cannot get the update's warm throughput or
+ * maximum. */
+int scaling_check_update(struct controller *c, const Sluice__StreamUpdate *m,
+                         const struct map_stream *s, char err[ERR_MAX]);
+/* Discards the leader's measurements, which would restore a peak that is being reset. */
+void scaling_reset_meter(struct controller *c, const struct map_stream *s);
 /* Serves STREAM_LOAD. */
 void call_load(struct call *call);
 /* Converts a shard's write load to a message, which points into `h`, and back. */

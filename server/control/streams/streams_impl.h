@@ -19,4 +19,8 @@ void scaling_look_at(const struct controller *c, const struct map_shard *s,
 bool scaling_look(struct controller *c, const struct map_stream *s, struct scaling_input *in,
                   struct scaling_plan *plan);
 
+/* Returns 0, or an error code and `err` if Kafka producers need more than `target` shards. */
+int scaling_check_shrinking(struct controller *c, const struct map_stream *s, uint32_t target,
+                            char err[ERR_MAX]);
+
 #endif

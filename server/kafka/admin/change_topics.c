@@ -4,6 +4,7 @@
 #include "server/kafka/connection.h"
 #include "server/kafka/handlers.h"
 #include "server/state/controller_machine.h"
+#include "server/state/scaling_plan.h"
 #include "server/state/stream_quota.h"
 #include "server/state/replica_count.h"
 #include "sluice.pb-c.h"
@@ -117,7 +118,8 @@ static void grow_resolved_topic(struct admin_item *item)
     const struct map_stream *s = item->topic.stream;
     int16_t error = check_growth(map, s, t, err);
     if (error == 0 && request->validate_only &&
-        !shard_quota_fits(map, s->account, s->creator, m.target - s->n_partitions, err)) {
+        (!scaling_admits_partitions(s, m.target, err) ||
+         !shard_quota_fits(map, s->account, s->creator, m.target - s->n_partitions, err))) {
         error = KAFKA_E_POLICY_VIOLATION;
     }
     if (error != 0) {

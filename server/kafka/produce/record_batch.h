@@ -46,6 +46,7 @@ struct kafka_converted {
     void *data; /* malloc'ed with BATCH_SEAL_BYTES to spare; NULL after a refusal */
     size_t len;
     uint64_t work; /* bytes that were decompressed or hashed, also after a refusal */
+    bool keyed;    /* at least one record has a key */
     bool deferred; /* nothing was done, because the batch takes too long for a lane */
     uint32_t kafka_bytes, largest_record, kib, put_units; /* as in Put of proto/sluice.proto */
     /* The u32 indexes of further records that the topic refuses. The caller frees them. */

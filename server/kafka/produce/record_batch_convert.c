@@ -169,6 +169,7 @@ static struct kafka_refusal scan_records(struct record_conversion *c, struct bat
         if (refusal.error != 0) {
             return check_remaining(c, reader, refusal);
         }
+        c->out->keyed |= r.key != NULL;
         if (builder != NULL) {
             kafka_record_set_hash(&r, &t->first, &t->last, t->random);
         }

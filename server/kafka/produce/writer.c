@@ -244,6 +244,15 @@ static Sluice__TransactionStep make_join_step(const struct kafka_write *write)
     return step;
 }
 
+static void report_write(const struct kafka_write *write, bool keyed)
+{
+    struct kafka_call *call = write->call;
+    const struct map_stream *s = cluster_map_stream_by_id(call->lane->map, write->stream_id);
+    if (s != NULL && map_partition(s, write->response->index) != NULL) {
+        write_notice_send(call->lane, call->caller, s, (uint32_t)write->response->index, keyed);
+    }
+}
+
 /* Sends the converted batch, unless the conversion has refused it. */
 static void send_put(const struct write_conversion *c)
 {
@@ -254,6 +263,7 @@ static void send_put(const struct write_conversion *c)
     if (c->refusal.error != 0) {
         return;
     }
+    report_write(write, c->stored.keyed);
     a->bytes = c->stored.len;
     a->log_append_time = c->target.log_append_time;
     a->share = gate_take(gate_of(write), write->call->caller, a->bytes);
@@ -349,7 +359,9 @@ static const struct map_shard *locate_shard(struct kafka_write *write)
     if (p == NULL) {
         return NULL;
     }
-    write_notice_send(call->lane, call->caller, s, (uint32_t)write->response->index);
+    if (map_partition_is_idle(p)) {
+        report_write(write, false);
+    }
     const struct map_shard *shard = map_partition_open_shard(p);
     if (write->original_group != 0) {
         shard = cluster_map_shard_by_group(call->lane->map, write->original_group);

@@ -10,7 +10,9 @@
 #include <cmocka.h>
 
 #include "proto/base.h"
+#include "server/state/controller_machine_impl.h"
 #include "server/state/map_scaling.h"
+#include "tests/unit/golden.h"
 
 static void add_peak(struct map_scaling **s, uint32_t day, uint32_t kib, uint32_t records)
 {
@@ -91,6 +93,34 @@ static void goes_into_snapshots(void **state)
     map_scaling_unref(s);
 }
 
+static void limits_have_a_stored_format(void **state)
+{
+    (void)state;
+    uint8_t bytes[1024];
+    size_t n = golden_read("server_controller_fuzz.limits", bytes, sizeof bytes);
+    struct controller_machine *m = controller_machine_new();
+    for (const uint8_t *p = bytes + 1; p < bytes + n; p += 2 + get_u16(p)) {
+        struct controller_result r;
+        assert_int_equal(controller_machine_apply(m, m->index + 1, p + 2, get_u16(p), &r), 0);
+        assert_int_equal(r.code, 0);
+    }
+    struct out_buffer out = {0};
+    map_scaling_encode(m->streams[0]->scaling, &out);
+    n = golden_read("server_scaling_limits", bytes, sizeof bytes);
+    assert_int_equal(out.len, n);
+    assert_memory_equal(out.data, bytes, n);
+    for (size_t len = 0; len <= n; len++) {
+        struct cursor c = {.p = bytes, .left = len};
+        struct map_scaling *s = map_scaling_decode(&c);
+        assert_int_equal(c.bad, len < n);
+        assert_true(c.bad ||
+                    (s->limits.max_shards == 12 && s->limits.merges_paused_until_ms == 7000));
+        map_scaling_unref(s);
+    }
+    out_free(&out);
+    controller_machine_free(m);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -98,6 +128,7 @@ int main(void)
         cmocka_unit_test(readers_keep_what_they_have),
         cmocka_unit_test(the_last_decisions_are_kept),
         cmocka_unit_test(goes_into_snapshots),
+        cmocka_unit_test(limits_have_a_stored_format),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

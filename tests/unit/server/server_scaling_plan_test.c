@@ -404,7 +404,13 @@ static void warm_throughput_is_made_ahead(void **state)
     scaling_plan(&in, &plan);
     assert_int_equal(plan.capacity, 100 * MIB);
     assert_int_equal(plan.wanted, 50);
-    assert_int_equal(plan.n_steps, 4); /* each shard splits once per round */
+    assert_int_equal(plan.n_steps, 4);    /* each shard splits once per round */
+    for (unsigned i = 0; i < w->n; i++) { /* also if each shard has only one key */
+        seen[i].load_permille = 10;
+        seen[i].key_permille = 1000;
+    }
+    scaling_plan(&in, &plan);
+    assert_int_equal(plan.n_steps, 4);
     free(w);
 }
 

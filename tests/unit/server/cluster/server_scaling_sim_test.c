@@ -325,8 +325,8 @@ STORY(a_hot_key_is_soon_parted_from_its_neighbours)
     CHECK(load.throttled > 0 && neighbours(w) == 0);
 }
 
-/* Occasional three-second bursts are throttled but cause no split. */
-STORY(short_bursts_split_nothing)
+/* A short burst is throttled but causes no split. When it recurs, the other keys are moved out. */
+STORY(only_recurring_bursts_split)
 {
     w->tune = tune;
     world_open(w, 3);
@@ -335,11 +335,12 @@ STORY(short_bursts_split_nothing)
     struct scaling_load burst = {.even = 400, .single = 3000};
     for (unsigned i = 0; i < 5; i++) {
         write_for(w, &quiet, 27000);
-        write_for(w, &burst, 3000);
+        CHECK(i > 1 || stream_now(w)->n_shards == 4);
+        write_for(w, &burst, 1000);
         CHECK(burst.throttled > 0);
     }
     write_for(w, &quiet, 10000);
-    CHECK(stream_now(w)->n_shards == 4);
+    CHECK(neighbours(w) == 0 && stream_now(w)->n_open == 6);
 }
 
 /* After 30 days without load, in accelerated time, the stream has four shards again. */
@@ -387,6 +388,42 @@ STORY(a_provisioned_stream_becomes_on_demand)
     CHECK(stream_now(w)->n_open == 6);
 }
 
+static int limit_stream(struct world *w, uint32_t max_shards, bool reset_peak)
+{
+    struct client *c = dial(w, 0);
+    Sluice__StreamUpdate m = SLUICE__STREAM_UPDATE__INIT;
+    m.name = (char *)"s";
+    m.set_max_shards = true;
+    m.max_shards = max_shards;
+    m.reset_peak = reset_peak;
+    return decode(client_await(c, client_send(c, FRAME_STREAM_UPDATE, &m, NULL, 0), 20000)).code;
+}
+
+STORY(a_maximum_holds_under_load_and_a_peak_can_be_reset)
+{
+    w->tune = tune_quick;
+    world_open(w, 3);
+    create_on_demand(w);
+    CHECK(limit_stream(w, STREAM_SHARDS_MAX + 1, false) == SLUICE_E_INVALID);
+    CHECK(limit_stream(w, 6, false) == 0);
+    struct scaling_load load = {.even = 8000};
+    write_for(w, &load, 20000);
+    CHECK(stream_now(w)->n_open == 6 && stream_now(w)->n_shards == 8);
+    CHECK(limit_stream(w, 3, false) == 0);
+    unsigned first = controller_leader_node(w->nodes[0].node->controller) - 1;
+    node_down(w, first, SIM_CRASH_KILL);
+    node_up(w, first);
+    run_ms(w, 3000);
+    write_for(w, &load, 10000);
+    CHECK(stream_now(w)->n_open == 3 && gather_metrics(w).stats.max_shards == 3);
+    CHECK(limit_stream(w, 0, false) == 0);
+    run_ms(w, 90000);
+    CHECK(stream_now(w)->n_open >= 8 && describe_load(w)->n_peaks > 0);
+    CHECK(limit_stream(w, 0, true) == 0);
+    run_ms(w, 60000);
+    CHECK(stream_now(w)->n_open == 4 && describe_load(w)->n_peaks == 0);
+}
+
 /* If the controller's leader dies during splits, the next leader continues them. */
 STORY(a_new_leader_goes_on)
 {
@@ -412,9 +449,10 @@ int main(void)
         cmocka_unit_test(a_lower_limit_gets_more_shards),
         cmocka_unit_test(a_single_key_is_not_split_in_vain),
         cmocka_unit_test(a_hot_key_is_soon_parted_from_its_neighbours),
-        cmocka_unit_test(short_bursts_split_nothing),
+        cmocka_unit_test(only_recurring_bursts_split),
         cmocka_unit_test(an_idle_stream_shrinks),
         cmocka_unit_test(a_provisioned_stream_becomes_on_demand),
+        cmocka_unit_test(a_maximum_holds_under_load_and_a_peak_can_be_reset),
         cmocka_unit_test(a_new_leader_goes_on),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

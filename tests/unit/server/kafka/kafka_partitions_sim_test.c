@@ -169,19 +169,39 @@ static struct kafka_client *open_fast_topic(struct world *w)
     return open_topic(w, 3);
 }
 
-STORY(scaling_pauses_for_an_hour_after_a_write)
+/* Makes the stream on-demand, and returns the result. */
+static int set_capacity(struct world *w, uint32_t warm_mibps, uint32_t max_shards)
 {
-    open_fast_topic(w);
     Sluice__StreamUpdate m = SLUICE__STREAM_UPDATE__INIT;
     m.name = (char *)"s";
     m.mode = SLUICE__STREAM_UPDATE__MODE__ON_DEMAND;
-    change_stream(w, FRAME_STREAM_UPDATE, &m);
-    run_ms(w, HOUR_MS);
+    m.warm = m.set_max_shards = true;
+    m.warm_mibps = warm_mibps;
+    m.max_shards = max_shards;
+    return request_code(dial(w, 0), FRAME_STREAM_UPDATE, &m);
+}
+
+static struct test_batch without_keys(uint32_t count)
+{
+    struct test_batch b = {0};
+    struct kafka_bytes fields = fields_of(NULL, "value", 5);
+    while (b.count < count) {
+        add_record(&b, 0, fields);
+    }
+    return b;
+}
+
+STORY(scaling_pauses_for_an_hour_after_a_write)
+{
+    open_fast_topic(w);
     struct kafka_client *c = kafka_dial(w, (controller_leader(w) + 1) % 3);
-    append(c, 0, 1);
-    m.warm = true;
-    m.warm_mibps = 8;
-    change_stream(w, FRAME_STREAM_UPDATE, &m);
+    struct test_batch mixed = without_keys(1);
+    add_record(&mixed, 0, fields_of("", "value", 5));
+    add_record(&mixed, 0, fields_of(NULL, "value", 5));
+    CHECK(produce(c, without_keys(1))->error_code == 0 && produce(c, mixed)->error_code == 0);
+    run_ms(w, 100);
+    CHECK(set_capacity(w, 8, 0) == SLUICE_E_INVALID && !current_stream(w)->on_demand);
+    CHECK(set_capacity(w, 1, 0) == 0);
     for (unsigned i = 0; i < 3; i++) {
         run_ms(w, HOUR_MS / 2);
         append(c, 0, 1);
@@ -189,9 +209,56 @@ STORY(scaling_pauses_for_an_hour_after_a_write)
     run_ms(w, 100);
     node_down(w, controller_leader(w), SIM_CRASH_KILL);
     run_ms(w, HOUR_MS - 200);
-    CHECK(current_stream(w)->n_open == 4 && current_stream(w)->n_reshards == 0);
+    CHECK(current_stream(w)->n_open == 1 && current_stream(w)->n_reshards == 0);
     run_ms(w, 3 * HOUR_MS);
+    CHECK(current_stream(w)->n_open == 4);
+}
+
+STORY(accepted_warm_throughput_arrives_during_a_pause)
+{
+    struct kafka_client *c = open_topic(w, 3);
+    CHECK(set_capacity(w, 8, 8) == 0);
+    append(c, 0, 1);
+    run_ms(w, 15000);
     CHECK(current_stream(w)->n_open == 8);
+    Sluice__StreamReshard above_maximum = SLUICE__STREAM_RESHARD__INIT;
+    above_maximum.name = (char *)"s";
+    above_maximum.kind = SLUICE__STREAM_RESHARD__KIND__PARTITIONS;
+    above_maximum.target = 9;
+    CHECK(request_code(dial(w, 0), FRAME_STREAM_RESHARD, &above_maximum) == SLUICE_E_LIMIT);
+}
+
+STORY(writes_without_keys_pause_only_merges)
+{
+    struct kafka_client *c = open_fast_topic(w);
+    CHECK(produce(c, without_keys(1))->error_code == 0);
+    for (unsigned i = 0; i < 16; i++) {
+        run_ms(w, HOUR_MS / 2);
+        CHECK(set_capacity(w, i < 8 ? 6 : 0, 0) == 0);
+        produce(c, without_keys(1));
+    }
+    CHECK(current_stream(w)->n_open == 6 && set_capacity(w, 0, 5) == SLUICE_E_INVALID);
+    run_ms(w, 4 * HOUR_MS);
+    CHECK(current_stream(w)->n_open == 4);
+}
+
+static void kafka_with_limits(struct settings *s, unsigned node)
+{
+    kafka_on(s, node);
+    snprintf(s->limits, sizeof s->limits, "kinesis");
+    s->shard_records_per_s = 50;
+}
+
+/* The load would follow the lower child of every split. */
+STORY(an_overloaded_partition_is_not_split)
+{
+    w->tune = kafka_with_limits;
+    struct kafka_client *c = open_topic(w, 3);
+    CHECK(set_capacity(w, 0, 0) == 0);
+    for (uint64_t end = now_ms(w) + 60000; now_ms(w) < end;) {
+        produce(c, without_keys(10));
+    }
+    CHECK(current_stream(w)->n_open == 4);
 }
 
 /* One of the four nodes has no replica. */
@@ -276,6 +343,8 @@ static void set_topic_settings(struct world *w)
     Sluice__StreamUpdate m = SLUICE__STREAM_UPDATE__INIT;
     m.name = (char *)"s";
     m.topic = &topic;
+    m.set_max_shards = true;
+    m.max_shards = 9;
     m.distribution = SLUICE__STREAM_UPDATE__DISTRIBUTION__KAFKA;
     change_stream(w, FRAME_STREAM_UPDATE, &m);
 }
@@ -301,6 +370,7 @@ STORY(offsets_settings_and_groups_survive_a_restore)
     const struct map_stream *s = current_stream(w);
     CHECK(s->by_partition && map_stream_retention_ms(s) == RETENTION_FOREVER_MS);
     CHECK(strcmp(map_stream_config(s, "segment.ms"), "1000") == 0);
+    CHECK(map_scaling_limits(s->scaling).max_shards == 9);
     CHECK(committed_offset(w) == 5);
     c = kafka_dial(w, 2);
     CHECK(append(c, 0, 1) == jump + 8 && append(c, 1, 1) == jump + 2);
@@ -334,6 +404,9 @@ int main(void)
         cmocka_unit_test(kafka_and_native_readers_agree),
         cmocka_unit_test(a_write_continues_only_its_idle_partition),
         cmocka_unit_test(scaling_pauses_for_an_hour_after_a_write),
+        cmocka_unit_test(accepted_warm_throughput_arrives_during_a_pause),
+        cmocka_unit_test(writes_without_keys_pause_only_merges),
+        cmocka_unit_test(an_overloaded_partition_is_not_split),
         cmocka_unit_test(every_node_names_the_leader),
         cmocka_unit_test(offsets_settings_and_groups_survive_a_restore),
         cmocka_unit_test(native_clients_cannot_manage_the_groups_applications),

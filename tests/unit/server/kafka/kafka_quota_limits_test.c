@@ -130,7 +130,10 @@ STORY(scaling_stops_at_the_quota)
     m.mode = SLUICE__STREAM_UPDATE__MODE__ON_DEMAND;
     m.warm = true;
     m.warm_mibps = 20;
+    CHECK(request_code(dial(w, 0), FRAME_STREAM_UPDATE, &m) == SLUICE_E_LIMIT);
+    limit_account(w, QUOTA_SHARDS, 20);
     CHECK(request_code(dial(w, 0), FRAME_STREAM_UPDATE, &m) == 0);
+    limit_account(w, QUOTA_SHARDS, 5);
     run_ms(w, 30000);
     CHECK(find_stream(w, "s")->n_open == 5);
     limit_account(w, QUOTA_SHARDS, 2);

@@ -1,0 +1,64 @@
+/* controller_scaling.c: refuses requests for a number of shards that a stream would not get or
+ * keep. */
+#include "server/control/streams/streams_impl.h"
+#include "server/control/streams/write_notice.h"
+#include "server/state/stream_quota.h"
+
+/* A Kafka producer's next write to an idle partition would split a shard again. */
+int scaling_check_shrinking(struct controller *c, const struct map_stream *s, uint32_t target,
+                            char err[ERR_MAX])
+{
+    if (target >= reshard_open_count(s) ||
+        controller_time(c) >= write_notice_pause_end_ms(s, false)) {
+        return SLUICE_E_OK;
+    }
+    return err_code(SLUICE_E_INVALID, err,
+                    "stream %.64s cannot have %u shards: Kafka producers have written to it in the "
+                    "last hour, and need a shard for each of its %u partitions",
+                    s->name, target, s->n_partitions);
+}
+
+static int check_warm_growth(struct controller *c, const struct map_stream *s, uint64_t shards,
+                             char err[ERR_MAX])
+{
+    uint64_t more = shards - min_u64(shards, stream_quota_shards(s));
+    if (more == 0) {
+        return SLUICE_E_OK;
+    }
+    if (controller_time(c) < write_notice_pause_end_ms(s, true)) {
+        return err_code(
+            SLUICE_E_INVALID, err,
+            "stream %.64s cannot get this warm throughput: Kafka producers have written "
+            "to it in the last hour, and new shards would move their keys. To accept "
+            "that, add Kafka partitions",
+            s->name);
+    }
+    if (controller_machine_shards(c->machine) + CHILDREN_MAX * more > CLUSTER_SHARDS_MAX) {
+        return err_code(SLUICE_E_LIMIT, err,
+                        "the cluster would have too many shards with this warm throughput");
+    }
+    bool fits = shard_quota_available(c->machine, s->account, s->creator, more, err) >= more;
+    return fits ? SLUICE_E_OK : SLUICE_E_LIMIT;
+}
+
+int scaling_check_update(struct controller *c, const Sluice__StreamUpdate *m,
+                         const struct map_stream *s, char err[ERR_MAX])
+{
+    bool on_demand =
+        m->mode != 0 ? m->mode == SLUICE__STREAM_UPDATE__MODE__ON_DEMAND : s->on_demand;
+    if (!on_demand || (!m->warm && !m->set_max_shards)) {
+        return SLUICE_E_OK;
+    }
+    uint32_t max = m->set_max_shards ? m->max_shards : map_scaling_limits(s->scaling).max_shards;
+    max = max != 0 ? max : STREAM_SHARDS_MAX;
+    uint32_t mibps = m->warm ? m->warm_mibps : s->warm_mibps;
+    uint64_t shards = scaling_warm_shards(settings_write_limits(c->settings), mibps);
+    if (shards > max) {
+        return err_code(SLUICE_E_LIMIT, err,
+                        "a warm throughput of %u MiB/s needs %llu shards, which is above the "
+                        "maximum of %u for stream %.64s",
+                        mibps, (unsigned long long)shards, max, s->name);
+    }
+    int code = m->set_max_shards ? scaling_check_shrinking(c, s, max, err) : SLUICE_E_OK;
+    return code == SLUICE_E_OK && m->warm ? check_warm_growth(c, s, shards, err) : code;
+}
