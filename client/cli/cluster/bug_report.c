@@ -28,6 +28,7 @@ enum {
 
 static const char stream_fields[] =
     "name account id status created_ms replicas wanted_replicas spare_replica shards_pending "
+    "max_shards "
     "shard_count target_shards partitions on_demand spread by_partition limits_off record_max "
     "retention_hours retention_ms consumers map_version";
 static const char topic_fields[] = "retention_bytes cleanup";

@@ -104,6 +104,8 @@ const struct cli_command cli_shard_heat = {
 
 /* ---- explain ---- */
 
+enum { PEAK_DAYS = 30 };
+
 static const char *reason_text(const Sluice__ScalingDecision *d)
 {
     switch (d->reason) {
@@ -111,6 +113,8 @@ static const char *reason_text(const Sluice__ScalingDecision *d)
         return "it is near its limit";
     case SLUICE__SCALING_DECISION__REASON__CAPACITY:
         return "the stream needs more shards for its capacity";
+    case SLUICE__SCALING_DECISION__REASON__MAXIMUM:
+        return "the stream is above its maximum";
     default:
         return "little is written to them";
     }
@@ -179,12 +183,13 @@ static json_t *explain_json(const Sluice__StreamLoadReply *r)
                                         "kib_per_s", (json_int_t)r->peaks[i]->kib_per_s,
                                         "records_per_s", (json_int_t)r->peaks[i]->records_per_s));
     }
-    return json_pack("{s:b, s:I, s:I, s:I, s:I, s:o, s:o, s:o, s:o, s:o}", "on_demand",
+    return json_pack("{s:b, s:I, s:I, s:I, s:I, s:o, s:o, s:o, s:o, s:o, s:o}", "on_demand",
                      r->on_demand, "capacity_mibps", (json_int_t)r->capacity_mibps, "wanted_shards",
                      (json_int_t)r->wanted_shards, "open_shards", (json_int_t)r->n_shards,
                      "warm_mibps", (json_int_t)r->warm_mibps, "shards", shards, "peaks", peaks,
                      "decisions", decisions_json(r->decisions, r->n_decisions), "next",
-                     decisions_json(r->next, r->n_next), "events", events_json(r));
+                     decisions_json(r->next, r->n_next), "events", events_json(r), "max_shards",
+                     r->max_shards != 0 ? json_integer(r->max_shards) : json_null());
 }
 
 static void print_current_load(const Sluice__StreamLoadReply *r)
@@ -222,22 +227,37 @@ static void print_capacity(const Sluice__StreamLoadReply *r)
     uint32_t kib = 0;
     uint32_t records = 0;
     for (size_t i = 0; i < r->n_peaks; i++) {
+        if (r->peaks[i]->day + PEAK_DAYS <= r->today) {
+            continue;
+        }
         kib = r->peaks[i]->kib_per_s > kib ? r->peaks[i]->kib_per_s : kib;
         records = r->peaks[i]->records_per_s > records ? r->peaks[i]->records_per_s : records;
     }
     uint64_t bytes = r->wanted_shards * r->shard_bytes_per_s;
     printf("Its capacity is %.4g MiB/s or %llu records/s: ", (double)bytes / 1048576,
            (unsigned long long)r->wanted_shards * r->shard_records_per_s);
-    if (bytes - min_u64(bytes, r->shard_bytes_per_s) < (uint64_t)r->warm_mibps << 20) {
+    if (r->wanted_shards == r->max_shards) {
+        printf("the configured maximum.\n");
+    } else if (bytes - min_u64(bytes, r->shard_bytes_per_s) < (uint64_t)r->warm_mibps << 20) {
         printf("the configured warm throughput.\n");
     } else if (r->wanted_shards > ON_DEMAND_SHARDS_MIN) {
-        printf("twice the highest load of the last 30 days (%.1f MiB/s and %u records/s), "
-               "rounded up.\n",
-               kib / 1024.0, records);
+        printf("twice the recent load or the peak, whichever is higher, rounded up.\n");
     } else {
         printf("the minimum for an on-demand stream.\n");
     }
     printf("This requires %u open shards; the stream has %zu.\n", r->wanted_shards, r->n_shards);
+    if (kib != 0 || records != 0) {
+        printf("Peak sustained load of the last 30 days: %.1f MiB/s and %u records/s. "
+               "'sluice stream update --reset-peak' resets it.\n",
+               kib / 1024.0, records);
+    } else {
+        printf("Peak sustained load of the last 30 days: none recorded.\n");
+    }
+    if (r->max_shards != 0) {
+        printf("Maximum: %u open shards.\n", r->max_shards);
+    } else {
+        printf("Maximum: none. 'sluice stream update --max-shards' sets one.\n");
+    }
 }
 
 static void print_time(uint64_t ms)
@@ -308,10 +328,13 @@ static int run_explain(struct cli *c)
         if (r->n_decisions == 0) {
             printf("No shards have been split or merged yet.\n");
         }
+        char until[32];
         if (r->paused_until_ms != 0) {
-            char until[32];
             cli_time_text(r->paused_until_ms, until);
             printf("Scaling is paused until %s because of Kafka writes.\n", until);
+        } else if (r->merges_paused_until_ms != 0) {
+            cli_time_text(r->merges_paused_until_ms, until);
+            printf("Merges are paused until %s because Kafka clients use the partitions.\n", until);
         }
         printf(r->n_next > 0 ? "Next:\n" : "No splits or merges are planned.\n");
         for (size_t i = 0; i < r->n_next; i++) {

@@ -11,6 +11,7 @@
 
 #include <stdlib.h>
 
+enum { SCALING_LIMITS_LEVEL = 16 };
 enum { ACTIVE_WAIT_MS = 30000, WARM_MOST = 10000, ON_DEMAND_SHARDS = 4, RECORD_LEAST = 1 << 20, RECORD_MOST = 10 << 20 };
 
 static const char *status_text(int status)
@@ -38,6 +39,8 @@ static json_t *stream_json(const Sluice__StreamInfo *s)
     stream_topic_add_json(j, s);
     stream_replicas_add_json(j, s);
     stream_formats_add_json(j, s->formats);
+    json_object_set_new(j, "max_shards",
+                        s->max_shards != 0 ? json_integer(s->max_shards) : json_null());
     json_object_set_new(j, "record_max", json_integer((json_int_t)s->record_max));
     json_object_set_new(j, "consumers", json_integer((json_int_t)s->consumers));
     json_object_set_new(j, "key", s->key[0] != '\0' ? json_string(s->key) : json_null());
@@ -92,6 +95,9 @@ static int print_stream(struct cli *c, const Sluice__StreamInfo *s)
            s->consumers);
     if (s->wanted_replicas > s->replicas || s->shards_pending > 0 || s->spare_replica) {
         printf("replication %s\n", stream_replicas_text(s, replicas));
+    }
+    if (s->max_shards != 0) {
+        printf("max shards  %u in on-demand mode\n", s->max_shards);
     }
     stream_formats_print(s->formats);
     stream_topic_print(s);
@@ -310,9 +316,10 @@ const struct cli_command cli_stream_create = {
 static int update(struct cli *c)
 {
     struct stream_topic_options topic;
-    uint64_t shards, record_max, warm, replicas;
+    uint64_t shards, record_max, warm, replicas, max_shards;
     if (!stream_topic_parse(c, &topic) || !cli_number(c, "replicas", 0, 1, 5, &replicas) ||
         !cli_number(c, "shards", 0, 1, 10000, &shards) ||
+        !cli_number(c, "max-shards", 0, 0, 10000, &max_shards) ||
         !cli_size(c, "record-max", 0, RECORD_LEAST, RECORD_MOST, &record_max) || !cli_number(c, "warm", 0, 0, WARM_MOST, &warm)) {
         return CLI_USAGE;
     }
@@ -328,6 +335,8 @@ static int update(struct cli *c)
     }
     bool settings = limits != SLUICE__STREAM_UPDATE__LIMITS__UNCHANGED || topic.retention_hours != 0 || topic.topic != NULL || record_max != 0 || mode != NULL || cli_value(c, "distribution") != NULL || cli_value(c, "warm") != NULL;
     settings = settings || cli_value(c, "config") != NULL || cli_value(c, "delete-config") != NULL;
+    bool scaling = cli_value(c, "max-shards") != NULL || cli_flag(c, "reset-peak");
+    settings = settings || scaling;
     if (cli_flag(c, "spare-replica") && replicas != 2) {
         return cli_usage(c, "--spare-replica requires --replicas 2");
     }
@@ -363,6 +372,9 @@ static int update(struct cli *c)
     m.limits = limits;
     m.distribution = distribution;
     m.record_max = (uint32_t)record_max;
+    m.set_max_shards = cli_value(c, "max-shards") != NULL;
+    m.max_shards = (uint32_t)max_shards;
+    m.reset_peak = cli_flag(c, "reset-peak");
     m.warm = cli_value(c, "warm") != NULL;
     m.warm_mibps = (uint32_t)warm;
     if (mode != NULL) {
@@ -375,6 +387,9 @@ static int update(struct cli *c)
     status = stream_removal_prepare_update(c, &topic, &undo);
     if (status == 0 && settings) {
         status = cli_request(c, FRAME_STREAM_UPDATE, &m.base, NULL, &reply);
+    }
+    if (status == 0 && scaling && reply->feature_level < SCALING_LIMITS_LEVEL) {
+        status = cli_error("the cluster ignored --max-shards and --reset-peak: upgrade all nodes");
     }
     if (status == 0 && m.topic != NULL) {
         status = stream_topic_confirm(reply->stream);
@@ -446,6 +461,8 @@ const struct cli_command cli_stream_update = {
      {"warm", "N",
       "on-demand only: throughput in MiB/s that the stream can accept regardless of its recent "
       "load; 0 turns this off"},
+     {"max-shards", "N", "maximum number of open shards in on-demand mode; 0 removes the maximum"},
+     {"reset-peak", NULL, "forget the peak load of the last 30 days, so that idle shards merge"},
      {"shards", "N",
       "new number of open shards, from half to twice the current number. The key range is divided "
       "equally. With distribution kafka: any higher number"},
