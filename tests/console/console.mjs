@@ -202,6 +202,18 @@ async function deleteDespiteReaders() {
     await page.locator("dialog").getByText(reader).waitFor();
   await page.getByRole("button", { name: "Delete anyway" }).click();
 }
+await step("a stream gets a maximum, and shows it with its peak", async () => {
+  await go(page, "#/streams/totals?tab=settings");
+  await page.getByLabel("Open shards (0 for no maximum)").fill("1");
+  await page.getByRole("button", { name: "Set maximum" }).click();
+  await page.getByRole("row", { name: "On-demand maximum 1 shard" }).waitFor();
+  await page.getByLabel("Capacity mode").selectOption("ON_DEMAND");
+  await page.getByRole("button", { name: "Set mode" }).click();
+  await page.getByRole("row", { name: "Capacity on demand" }).waitFor();
+  await go(page, "#/streams/totals");
+  await see(page, "none recorded. Maximum: 1 open shard.");
+  clean(page);
+});
 await step("the deletion of a stream first counts its records", async () => {
   await go(page, "#/streams/orders?tab=settings");
   const dialog = page.waitForEvent("dialog");

@@ -12,6 +12,7 @@ const reasons: Record<string, string> = {
   HOT_SHARD: "the load was near the limit",
   CAPACITY: "the stream needed more capacity",
   COLD: "the load was low",
+  MAXIMUM: "the stream was above its maximum",
 };
 export const key = (k: HotKey): HTMLElement =>
   h("code", {}, k.name || `hash ${k.hash.slice(0, 12)}…`);

@@ -74,6 +74,7 @@ export interface StreamInfo {
   by_partition: boolean;
   retention_ms: number;
   scaling_paused_until_ms: number;
+  max_shards: number;
   topic?: { retention_bytes: number; cleanup: string; configs: { key: string }[] };
 }
 export interface HotKey {
@@ -102,6 +103,8 @@ export interface StreamLoad {
   on_demand: boolean;
   capacity_mibps: number;
   wanted_shards: number;
+  peaks: { day: number; kib_per_s: number; records_per_s: number }[];
+  today: number;
   warm_mibps: number;
   decisions: { ms: number; reason: string; shards: number[]; merge: boolean }[];
   next: { ms: number; reason: string; shards: number[]; merge: boolean }[];

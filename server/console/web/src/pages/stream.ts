@@ -20,6 +20,18 @@ import { settings } from "./stream_settings";
 const SHARDS_LISTED = 50;
 const KEYS_LISTED = 6;
 const LINEAGE_LISTED = 200;
+const PEAK_DAYS = 30;
+
+function describeScaling(s: StreamInfo, load: StreamLoad): string {
+  const peaks = load.peaks.filter((p) => p.day + PEAK_DAYS > load.today);
+  const kib = Math.max(...peaks.map((p) => p.kib_per_s));
+  const rate = Math.max(...peaks.map((p) => p.records_per_s));
+  const peak =
+    peaks.length > 0 ? `${bytes(kib * 1024)}/s and ${number(rate)} records/s` : "none recorded";
+  const max = s.max_shards > 0 ? plural(s.max_shards, "open shard") : "none";
+  return `Peak sustained load of the last ${PEAK_DAYS} days: ${peak}. Maximum: ${max}.`;
+}
+
 /** Renders the fraction `part` as a bar with a percentage, colored by `shardLoad`. */
 const level = (part: number, shardLoad = part): HTMLElement =>
   h(
@@ -186,7 +198,9 @@ function shape(
             : s.on_demand
               ? s.scaling_paused_until_ms > nodeTime()
                 ? "Automatic scaling is paused because of Kafka writes."
-                : "The stream will add shards automatically."
+                : s.max_shards > 0 && open >= s.max_shards
+                  ? "The stream has reached its maximum number of shards."
+                  : "The stream will add shards automatically."
               : "Split the hottest shards, or switch the stream to on-demand mode.",
         ),
       ),
@@ -222,6 +236,7 @@ function shape(
       h("h2", {}, "Shards"),
       rangeBar(s.shards, load.shards, width),
       legend(),
+      s.on_demand && h("p", {}, describeScaling(s, load)),
       h("h2", {}, "Shard lineage"),
       lineage(s.shards, load.shards, Date.now(), width),
       lineageTable(s),

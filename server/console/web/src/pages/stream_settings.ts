@@ -50,9 +50,10 @@ export function settings(
     );
 
   const draw = async (): Promise<void> => {
-    const [update, replicate, tags, remove] = await may(
+    const [update, scale, replicate, tags, remove] = await may(
       where.session,
       { request: "stream_update", message: { name, retention_hours: 24, retention: "UP" } },
+      { request: "stream_update", message: { name, reset_peak: true } },
       { request: "stream_update", message: { name, replicas: 1 } },
       { request: "resource_change", message: { stream: name, tags: [{ key: "a", value: "b" }] } },
       { request: "stream_delete", message: { name } },
@@ -71,6 +72,13 @@ export function settings(
       const replicas = Number(count.value);
       const warning = "With one replica, the loss of one disk loses records. Continue?";
       if (replicas > 1 || window.confirm(warning)) void change("stream_update", { name, replicas });
+    };
+    const max = h("input", { name: "max", type: "number", min: 0, max: 10000, required: true });
+    const setMaximum = (): void =>
+      void change("stream_update", { name, set_max_shards: true, max_shards: Number(max.value) });
+    const resetPeak = (): void => {
+      if (window.confirm("Shards that only the past load needed will be merged. Continue?"))
+        void change("stream_update", { name, reset_peak: true });
     };
     const setRetention = async (): Promise<void> => {
       const retention_hours = Number(hours.value);
@@ -99,6 +107,12 @@ export function settings(
             () => void change("stream_update", { name, mode: mode.value }),
             h("label", {}, "Capacity mode", mode),
           ),
+        ),
+      scale &&
+        card(
+          "On-demand scaling",
+          form("Set maximum", setMaximum, h("label", {}, "Open shards (0 for no maximum)", max)),
+          form("Reset peak load", resetPeak),
         ),
       replicate &&
         card(
@@ -155,6 +169,7 @@ export function settings(
             ? `on demand${s.warm_mibps > 0 ? `, warm throughput ${s.warm_mibps} MiB/s` : ""}`
             : plural(s.shard_count, "shard"),
         ],
+        ["On-demand maximum", s.max_shards > 0 ? plural(s.max_shards, "shard") : "none"],
         ["Shard limits", s.limits_off ? "off" : "same as Kinesis"],
         ["Maximum record size", bytes(s.record_max)],
         ["Replicas", formatReplicas(s)],
