@@ -122,27 +122,6 @@ static void stream_create(struct actions *a)
     a->tags = (struct action_tags){.set = m->tags, .n_set = m->n_tags};
 }
 
-/* Returns true if a topic setting only repeats a field of the request that has its own action. */
-static bool repeats_field(const Sluice__StreamUpdate *m, const char *name)
-{
-    return (m->topic->retention_ms != 0 && strcmp(name, "retention.ms") == 0) ||
-           (m->topic->retention_bytes != 0 && strcmp(name, "retention.bytes") == 0) ||
-           (m->topic->cleanup != 0 && strcmp(name, "cleanup.policy") == 0) ||
-           (m->record_max != 0 && strcmp(name, "max.message.bytes") == 0);
-}
-
-static bool changes_other_configs(const Sluice__StreamUpdate *m)
-{
-    bool other = m->topic->replace;
-    for (size_t i = 0; i < m->topic->n_configs; i++) {
-        other = other || !repeats_field(m, m->topic->configs[i]->key);
-    }
-    for (size_t i = 0; i < m->topic->n_unset; i++) {
-        other = other || !repeats_field(m, m->topic->unset[i]);
-    }
-    return other;
-}
-
 static bool is_compaction_time(const char *name)
 {
     return strcmp(name, "min.compaction.lag.ms") == 0 ||
@@ -179,7 +158,7 @@ static void stream_update(struct actions *a)
             {{"sluice:UpdateTopicSettings", ACTION_ON_STREAM}}};
         retention = retention || m->topic->retention_ms != 0;
         need_if(a, may_remove_records(m->topic), &trim_stream);
-        need_if(a, changes_other_configs(m), &configs);
+        need_if(a, actions_change_topic_configs(m), &configs);
     }
     need_if(a, retention && m->retention != SLUICE__STREAM_UPDATE__RETENTION__DOWN, &longer);
     need_if(a, retention && m->retention != SLUICE__STREAM_UPDATE__RETENTION__UP, &shorter);

@@ -1,6 +1,8 @@
 /* See actions_kafka.h. */
 #include "server/access/actions_kafka.h"
 
+#include <string.h>
+
 #include <stdio.h>
 
 #include "sluice.pb-c.h"
@@ -70,4 +72,25 @@ void actions_kafka_transaction_abort(struct actions *a)
     a->subject.account = m->account;
     a->subject.kafka_group = m->id;
     a->all[a->n++] = actions_of_kafka_group(KAFKA_TRANSACTION_ABORT);
+}
+
+/* Returns true if a topic setting only repeats a field of the request that has its own action. */
+static bool repeats_field(const Sluice__StreamUpdate *m, const char *name)
+{
+    return (m->topic->retention_ms != 0 && strcmp(name, "retention.ms") == 0) ||
+           (m->topic->retention_bytes != 0 && strcmp(name, "retention.bytes") == 0) ||
+           (m->topic->cleanup != 0 && strcmp(name, "cleanup.policy") == 0) ||
+           (m->record_max != 0 && strcmp(name, "max.message.bytes") == 0);
+}
+
+bool actions_change_topic_configs(const Sluice__StreamUpdate *m)
+{
+    bool other = m->topic->replace;
+    for (size_t i = 0; i < m->topic->n_configs; i++) {
+        other = other || !repeats_field(m, m->topic->configs[i]->key);
+    }
+    for (size_t i = 0; i < m->topic->n_unset; i++) {
+        other = other || !repeats_field(m, m->topic->unset[i]);
+    }
+    return other;
 }
