@@ -233,8 +233,9 @@ static void steps_of_any_size_are_served(void **state)
     static const unsigned rates[] = {3, 5, 7, 9, 12, 15, 18, 24, 30};
     unsigned failed = 0;
     for (unsigned i = 0; i < 2 * ARRAY_LEN(rates); i++) {
-        const struct traffic_pattern p = {i % 2 ? "step-retries" : "step", rates[i / 2],
-                                          .rate = rates[i / 2], .retries = i % 2};
+        unsigned rate = rates[i / 2];
+        const struct traffic_pattern p = {i % 2 ? "step-retries" : "step", rate, .rate = rate,
+                                          .retries = i % 2};
         struct modeled_stream *m = open_stream(p, i);
         run_seconds(m, 90);
         failed += !traffic_report(&m->traffic);
