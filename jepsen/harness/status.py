@@ -4,6 +4,7 @@ import json
 import subprocess
 import threading
 import time
+from itertools import pairwise
 
 from .cluster import ZONES, Cluster, HarnessError, NotBack, wait_until
 from .kafka import Line
@@ -12,10 +13,18 @@ from .progress import NS, read_lasting_faults
 SAMPLE_PAUSE_S, CALL_TIMEOUT_S = 1, 10
 
 # A name may resolve only once its node is ready, so a stale one is reported 15 s after that.
-# The fault also includes the node's restart.
+# The fault also includes the node's restart, which takes longer on a busy machine.
 EXTRA_DELAY_S = {'new-address': 20}
+STALE_NAME_S = 15
 
 Sample = tuple[int, int, str]  # the start, end and verdict of a call
+
+
+def find_restart_end(samples: list[Sample], fault: Line) -> float:
+    """Returns the time of the first healthy verdict that follows another one during the fault."""
+    during = [sample for sample in samples if sample[0] > fault['s']]
+    ends = (after[0] for before, after in pairwise(during) if before[2] != after[2] == 'healthy')
+    return next((end for end in ends if end < fault['e']), float(fault['s']))
 
 
 def check_verdicts(samples: list[Sample], fault: Line, delay_s: float) -> list[str]:
@@ -23,7 +32,9 @@ def check_verdicts(samples: list[Sample], fault: Line, delay_s: float) -> list[s
     delay_s += EXTRA_DELAY_S.get(fault['kind'], 0)
     first, last = fault['s'] + delay_s * NS, fault['e'] - NS
     late = [(start, verdict) for start, end, verdict in samples if start > first and end < last]
-    if healthy := [start for start, verdict in late if verdict == 'healthy']:
+    if fault['kind'] == 'new-address':
+        first = find_restart_end(samples, fault) + STALE_NAME_S * NS
+    if healthy := [start for start, verdict in late if start > first and verdict == 'healthy']:
         seconds = (healthy[0] - fault['s']) / NS
         return [f'the cluster was healthy {seconds:.0f} s into {fault["kind"]}']
     if all(verdict == 'unknown' for _, verdict in late):

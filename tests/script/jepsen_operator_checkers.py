@@ -63,6 +63,12 @@ assert check_verdicts(late, FAULT, 10) == []
 relapse = make_samples(lambda t: 'healthy' if t == 30 else 'degraded')
 expect(check_verdicts(relapse, FAULT, 10), 'healthy 20 s into')
 expect(check_verdicts(make_samples(lambda _: 'unknown'), FAULT, 10), 'no verdict')
+moved = FAULT | {'kind': 'new-address', 's': 0, 'e': 50 * NS}
+slow_restart = make_samples(lambda t: 'healthy' if 31 <= t < 45 else 'degraded')
+assert check_verdicts(slow_restart, moved, 10) == []
+unreported = make_samples(lambda t: 'healthy' if t >= 31 else 'degraded')
+expect(check_verdicts(unreported, moved, 10), 'healthy 47 s into')
+expect(check_verdicts(make_samples(lambda _: 'healthy'), moved, 10), 'healthy 31 s into')
 
 assert Transfer(100 * MB, 5 * MB, received=110 * MB, seconds=25).find_problem() is None
 assert 'wastes' in Transfer(100 * MB, 5 * MB, received=140 * MB, seconds=28).find_problem()
