@@ -217,6 +217,11 @@ use_clients "through other ports" 127.0.0.1:24567 127.0.0.1:24570 127.0.0.1:2909
 address=$(podman inspect -f '{{.NetworkSettings.IPAddress}}' other)
 use_clients "on the default network" "$address":{4567,4570,19092} on_network podman
 podman rm --force --volumes other sluice >/dev/null 2>&1
+check "the dev image runs a command under faults" exits 7 podman run --rm sluice-dev \
+    --stream orders --faults leader,split,throttle -- \
+    sh -c 'echo tea | sluice put orders && sluice get orders && exit 7'
+check "which reads its record" says '^tea$'
+check "after a failover" grep -q 'leader: killed node' "$work/err"
 check "an unknown argument is a usage error" exits 2 podman run --rm sluice-dev --no-such-option
 
 # Runs a function of each runtime in the container "functions", and removes the container.
