@@ -76,7 +76,6 @@ def produce(settings: dict[str, object], topic: str, number: int, rate: float) -
         {
             **settings,
             'enable.idempotence': True,
-            'message.timeout.ms': 0,
             'compression.type': CODECS[number % len(CODECS)],
             'batch.num.messages': 20,
         }
@@ -145,13 +144,7 @@ class Reader:
 
 
 def connection_settings(bootstrap: str) -> dict[str, object]:
-    settings: dict[str, object] = {
-        'bootstrap.servers': bootstrap,
-        'topic.metadata.refresh.interval.ms': 1000 * METADATA_S,
-        'metadata.max.age.ms': 1000 * DRAIN_S,
-        'reconnect.backoff.max.ms': 500,
-        'socket.timeout.ms': 5000,
-    }
+    settings: dict[str, object] = {'bootstrap.servers': bootstrap}
     if 'SLUICE_CERT' in os.environ:
         settings |= {
             'security.protocol': 'ssl',

@@ -26,7 +26,6 @@ CONNECTION = {
     "ssl.ca.location": os.environ["SLUICE_CA"],
     "ssl.certificate.location": os.environ["SLUICE_CERT"],
     "ssl.key.location": os.environ["SLUICE_KEY"],
-    "reconnect.backoff.max.ms": 1000,
     "log_level": 2,
 }
 
@@ -57,7 +56,7 @@ def write_round(producer: Producer, n: int) -> None:
 
 
 def produce() -> None:
-    settings = {**CONNECTION, "enable.idempotence": True, "linger.ms": 50}
+    settings = {**CONNECTION, "enable.idempotence": True}
     producers = [Producer({**settings, "compression.type": codec}) for codec in CODECS]
     numbers = itertools.count()
     for producer in itertools.cycle(producers):
