@@ -391,6 +391,15 @@ void http_stream_end(struct http_request *pub)
     request_unref(r);
 }
 
+void http_connection_abort(struct http_request *pub)
+{
+    struct request *r = container_of(pub, struct request, pub);
+    if (!closing(r)) {
+        r->conn->abort = true;
+    }
+    http_stream_reset(pub);
+}
+
 void http_stream_reset(struct http_request *pub)
 {
     struct request *r = container_of(pub, struct request, pub);

@@ -261,6 +261,27 @@ def test_seed():
     equal("a round has every fault", len(set(first)), 4)
 
 
+def test_sdk_attempts():
+    def put(attempt):
+        return run(
+            "curl -sS --http2-prior-knowledge $AWS_ENDPOINT_URL "
+            "--aws-sigv4 aws:amz:us-east-1:kinesis --user test:test "
+            "-H content-type:application/x-amz-json-1.1 -H x-amz-target:Kinesis_20131202.PutRecord "
+            f"-H 'amz-sdk-request: attempt={attempt}; max=3' "
+            """-d '{"StreamName": "s", "PartitionKey": "k", "Data": "YQ=="}'"""
+        )
+
+    cluster = DevCluster(streams=["s"], faults="throttle,lost-response")
+    with cluster, cluster.patch_environment():
+        check("the first attempt is throttled", "ThroughputExceeded" in put(1)[1])
+        check("the second one meets no further fault", "SequenceNumber" in put(2)[1])
+    with manual_cluster("s") as (cluster, _):
+        cluster.fault("lost-response")
+        status, output = put(1)  # Node's SDK does not retry after the reset of a stream
+        check("an HTTP/2 connection breaks", status != 0 and "INTERNAL_ERROR" not in output, output)
+        equal("after the write", stored("s"), ["a"])
+
+
 def test_directory():
     command = "sluice dev --dir kept --stream s --faults leader -- sluice"
     equal("the first run", run(f"{command} put s", "espresso")[0], 0)

@@ -11,6 +11,7 @@
 #include "server/aws/endpoint/call_pools.h"
 #include "server/aws/kinesis/kinesis_meters.h"
 #include "server/aws/kinesis/kinesis_put.h"
+#include "server/http/http_close.h"
 #include "server/lane/faults.h"
 #include "server/lane/traffic.h"
 #include "server/state/stream_quota.h"
@@ -282,11 +283,20 @@ static void measure(const struct put_call *p)
     kinesis_measured_put(k, p->stream_id, &m);
 }
 
+/* Most SDKs make only three attempts, so faults that are armed together must not each take one. */
+static bool is_sdk_retry(const struct call *c)
+{
+    const struct http_view *v = c->http != NULL ? http_header(c->http, "amz-sdk-request") : NULL;
+    return v != NULL && memmem(v->p, v->n, "attempt=1", strlen("attempt=1")) == NULL;
+}
+
 /* Refuses the first half of the records if that fault is due. */
 static void inject_throttling(struct put_call *p, const struct map_stream *s)
 {
     struct kinesis *k = p->call->k;
+    bool outage_follows = fault_board->began_ms[FAULT_HOLD_PUTS] != 0;
     if (!fault_applies(k->lane, &p->call->caller, s->id) ||
+        (outage_follows && is_sdk_retry(p->call)) ||
         !fault_hit_during(k->lane, FAULT_THROTTLE_PUTS, FAULT_THROTTLE_MS)) {
         return;
     }
@@ -313,7 +323,7 @@ static bool loses_response(const struct put_call *p)
         }
     }
     return fault_applies(p->call->k->lane, &p->call->caller, p->stream_id) &&
-           fault_hit_once(FAULT_LOSE_RESPONSE);
+           !is_sdk_retry(p->call) && fault_hit_once(FAULT_LOSE_RESPONSE);
 }
 
 /* Everything is completed. */
@@ -331,7 +341,7 @@ static void put_end(struct put_call *p)
     c->abandoned = NULL;
     put_producer_leave(p);
     if (faults_enabled() && !c->gone && loses_response(p)) {
-        http_stream_reset(c->http);
+        http_connection_abort(c->http);
         call_streamed(c);
     } else if (!c->gone) {
         p->answer(p);
