@@ -32,7 +32,7 @@ seq 100 | "${as_user[@]}" sluice dev --stream s --seed 7 \
 check "the command's status" [ "$status" -eq 42 ]
 check "its output has each record once, in order" cmp out <(seq 100)
 for line in 'leader: killed node' "split: split shard 0 of 's'" 'throttle: .*requests: [1-9]' \
-    'lost-response: .*writes: [1-9]' 'rebalance: .*affected nothing' 'repeat .* --seed 7$'; do
+    'lost-response: .*lost: [1-9]' 'rebalance: .*affected nothing' 'repeat .* --seed 7$'; do
     check "the timeline has $line" says "$line"
 done
 

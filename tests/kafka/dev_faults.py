@@ -93,6 +93,7 @@ def test_writes():
         equal("PutRecords", errors, ["ProvisionedThroughputExceededException"] * 2 + [None] * 2)
         equal("only the acknowledged half is stored", stored("half"), ["c", "d"])
     equal("lost responses", affected(cluster, "lost-response"), 3)
+    equal("in the timeline", cluster.read_timeline().count("a client met lost-response"), 3)
 
 
 def test_jobs_are_spared():
@@ -230,7 +231,7 @@ def test_schedule():
             sent.append(str(len(sent)))
             producer.produce("t", sent[-1], partition=0, on_delivery=lambda e, _: errors.add(e))
             producer.poll(0)
-            return len(re.findall(r" s  (?!recovery)", cluster.read_timeline())) > 5 + 3 + 10
+            return len(re.findall(r" s  (?!recovery|hit)", cluster.read_timeline())) > 5 + 3 + 10
 
         check("a round of all faults ends", until(60, finishes_round), cluster.read_timeline())
         producer.flush()
@@ -244,14 +245,15 @@ def test_slow_retry():
         kinesis = boto3.client("kinesis", **cluster.boto3_options)
         request = {"StreamName": "s", "Records": [{"PartitionKey": "k", "Data": "a"}]}
         equal("the first write fails", kinesis.put_records(**request)["FailedRecordCount"], 1)
-        before = cluster.read_timeline()
-        wait_for("the next fault", 10, lambda: cluster.read_timeline() != before)
+        before = cluster.read_timeline().count("throttle:")
+        wait_for("the next fault", 10, lambda: cluster.read_timeline().count("throttle:") > before)
         equal("its retry is spared", kinesis.put_records(**request)["FailedRecordCount"], 0)
 
 
 def test_seed():
     def order(seed):
-        with DevCluster(faults="split,merge,throttle,lost-response", seed=seed) as cluster:
+        faults = "split,merge,throttle,lost-response"
+        with DevCluster(streams=["s"], faults=faults, seed=seed) as cluster:
             wait_for("a round", 20, lambda: cluster.read_timeline().count(" s  ") >= 6)
         return re.findall(r" s  ([a-z-]+):", cluster.read_timeline())[2:6]
 
@@ -280,6 +282,30 @@ def test_sdk_attempts():
         status, output = put(1)  # Node's SDK does not retry after the reset of a stream
         check("an HTTP/2 connection breaks", status != 0 and "INTERNAL_ERROR" not in output, output)
         equal("after the write", stored("s"), ["a"])
+
+
+def test_targets():
+    with DevCluster(faults="merge") as cluster, cluster.patch_environment():
+        check("an empty cluster is spared", not until(6, lambda: " s  " in cluster.read_timeline()))
+        run("sluice stream create one && sluice stream create two --shards 2; sluice put one", "a")
+        check("a merge finds shards", until(10, lambda: "of 'two'" in cluster.read_timeline()))
+    with manual_cluster() as (cluster, _):
+        check("a missing stream is named", "'s' does not" in run("sluice dev fault split s")[1])
+        run("sluice stream create s --mode on-demand && sluice stream update s --max-shards 4")
+        check("the maximum holds", "its maximum" in run("sluice dev fault split s")[1])
+        producer = confluent_kafka.Producer({"bootstrap.servers": cluster.bootstrap_servers})
+        producer.produce("s", "a", key="k")
+        producer.flush()
+        wait_for("the pause", 10, lambda: "paused" in run("sluice stream explain s")[1])
+        for fault in "split", "merge":
+            check(f"no {fault} moves keys", "not scale" in run(f"sluice dev fault {fault} s")[1])
+
+
+def test_no_recovery():
+    script = "sluice node drain 3; until sluice node remove 3; do sleep 1; done; "
+    script += "sluice dev fault restart; sluice dev fault recover"
+    status, output = run(f"timeout 100 sluice dev --faults manual -- sh -c '{script}'")
+    check("a removed node ends the run", status == 1 and "3 did not recover" in output, output)
 
 
 def test_directory():

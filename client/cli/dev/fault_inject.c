@@ -8,7 +8,7 @@
 #include "client/cli/dev/faults.h"
 #include "client/common/clock.h"
 
-enum { STEP_MS = 20, OUTAGE_MS = 3000, STALLED_PUTS_MS = 500 };
+enum { STEP_MS = 20, OUTAGE_MS = 3000, STALLED_PUTS_MS = 500, RECOVERY_MS = 60000 };
 
 _Static_assert((int)FAULT_BOARD_FD == (int)DEV_INHERITED_FD, "the nodes inherit the board");
 
@@ -23,9 +23,10 @@ static const struct {
     {.name = "restart", .unit = "writes during it"},
     {.name = "split", .unit = "shards"},
     {.name = "merge", .unit = "pairs of shards"},
-    {"throttle", "requests", "throttling the next writes and reads", FAULT_THROTTLE_PUTS},
-    {"lost-response", "writes", "losing the response to the next write", FAULT_LOSE_RESPONSE},
-    {"expired-iterator", "reads", "expiring shard iterators", FAULT_EXPIRE_ITERATORS},
+    {"throttle", "refused requests", "throttling the next writes and reads", FAULT_THROTTLE_PUTS},
+    {"lost-response", "responses lost", "losing the response to the next write",
+     FAULT_LOSE_RESPONSE},
+    {"expired-iterator", "refused reads", "expiring shard iterators", FAULT_EXPIRE_ITERATORS},
     {"dropped-subscription", "subscriptions", "dropping subscriptions", FAULT_DROP_SUBSCRIPTIONS},
     {"rebalance", "groups", "rebalancing consumer groups", FAULT_REBALANCE},
 };
@@ -58,6 +59,17 @@ static uint64_t count_affected(const struct dev_faults *f, enum dev_fault fault)
            (fault == DEV_FAULT_THROTTLE ? board->hits[FAULT_THROTTLE_READS] : 0);
 }
 
+/* A fault inside the nodes may wait long for a client, so its first hit has its own line. */
+static void timeline_print_hits(struct dev_faults *f)
+{
+    for (enum dev_fault i = DEV_FAULT_THROTTLE; i < DEV_FAULTS; i++) {
+        if ((f->unreported & 1U << i) != 0 && count_affected(f, i) > f->hits_before[i]) {
+            f->unreported &= ~(1U << i);
+            timeline_print(f, "hit", "a client met ", kinds[i].name);
+        }
+    }
+}
+
 static void summary_print(const struct dev_cluster *d)
 {
     const struct dev_faults *f = d->faults;
@@ -74,6 +86,9 @@ static void summary_print(const struct dev_cluster *d)
     if (d->cli->program != NULL && f->shared->board.last_stream == 0) {
         cli_error("the command stored no records in this cluster. Tests with the fixture "
                   "sluice_dev have their own clusters and timelines");
+    }
+    if (d->options.demo) {
+        cli_error("these counts include the demo's clients; omit --demo to test your own program");
     }
     if (d->options.scheduled != 0) {
         cli_error("to repeat the schedule, use --faults %s --seed %" PRIu64, d->options.faults,
@@ -102,6 +117,7 @@ static void outage_begin(struct dev_cluster *d, enum dev_fault fault, uint32_t n
     f->shared->down = node;
     f->outage = fault;
     f->outage_until_ms = clock_monotonic_ms() + (fault == DEV_FAULT_RESTART ? 0 : OUTAGE_MS);
+    f->ready_by_ms = f->outage_until_ms + RECOVERY_MS;
     dev_child_interrupt(&d->children.all[node - 1], fault == DEV_FAULT_LEADER  ? SIGKILL
                                                     : fault == DEV_FAULT_PAUSE ? SIGSTOP
                                                                                : SIGTERM);
@@ -111,16 +127,17 @@ static void outage_advance(struct dev_cluster *d, uint32_t node)
 {
     struct dev_faults *f = d->faults;
     const struct dev_child *child = &d->children.all[node - 1];
-    char message[ERR_MAX];
-    if (f->outage_until_ms != 0) {
+    char message[ERR_MAX] = "it has not stopped";
+    uint64_t now_ms = clock_monotonic_ms();
+    if (f->outage_until_ms != 0 && (f->outage == DEV_FAULT_PAUSE || child->pid == 0)) {
         if (f->outage == DEV_FAULT_PAUSE) {
             kill(child->pid, SIGCONT);
-            f->outage_until_ms = 0;
-        } else if (child->pid == 0) {
+        } else {
             d->children.failed = !dev_node_spawn(d, node - 1);
-            f->outage_until_ms = 0;
         }
-    } else if (dev_node_is_ready(d, node - 1, message)) {
+        f->outage_until_ms = 0;
+        f->ready_by_ms = now_ms + RECOVERY_MS;
+    } else if (f->outage_until_ms == 0 && dev_node_is_ready(d, node - 1, message)) {
         err_set(message, "node %u is ready again", node);
         f->shared->down = 0;
         if (f->outage == DEV_FAULT_RESTART && node < FAULT_NODES) {
@@ -128,6 +145,10 @@ static void outage_advance(struct dev_cluster *d, uint32_t node)
             outage_begin(d, DEV_FAULT_RESTART, node + 1);
         }
         timeline_print(f, "recovery", "", message);
+    } else if (now_ms >= f->ready_by_ms) {
+        cli_error("node %u did not recover from the fault '%s' within %d s: %s", node,
+                  kinds[f->outage].name, RECOVERY_MS / 1000, message);
+        d->children.failed = true;
     }
 }
 
@@ -136,6 +157,7 @@ bool dev_faults_step(struct dev_cluster *d)
     struct dev_faults *f = d->faults;
     bool running = dev_children_wait(&d->children, STEP_MS);
     outage_count_puts(f);
+    timeline_print_hits(f);
     if (running && f->shared->down != 0 && clock_monotonic_ms() >= f->outage_until_ms) {
         outage_advance(d, f->shared->down);
     }
@@ -193,7 +215,9 @@ struct dev_fault_result dev_fault_inject(struct dev_cluster *d, const struct dev
         return (struct dev_fault_result){.done = true, .message = "all nodes are ready"};
     }
     if (r->fault >= DEV_FAULT_THROTTLE) {
+        f->hits_before[r->fault] = count_affected(f, r->fault);
         trigger_set(d, r->fault, scheduled);
+        f->unreported |= 1U << r->fault;
         err_set(result.message, "%s", kinds[r->fault].effect);
     } else if (r->fault == DEV_FAULT_RESTART) {
         err_set(result.message, "restarting node 1");

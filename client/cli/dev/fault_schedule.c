@@ -22,6 +22,7 @@ struct dev_schedule {
     uint64_t random;
     unsigned remaining; /* in this round: a bit for each enum dev_fault */
     uint64_t due_ms;
+    bool in_use; /* the cluster has had a stream */
 };
 
 static uint64_t schedule_draw(struct dev_schedule *s, uint64_t range)
@@ -45,12 +46,19 @@ static void inject_if_listed(struct dev_cluster *d, enum dev_fault fault)
     bool at_limit = fault == DEV_FAULT_SPLIT &&
                     injected[DEV_FAULT_SPLIT] >= injected[DEV_FAULT_MERGE] + EXTRA_SHARDS_MAX;
     if ((d->options.scheduled & 1U << fault) != 0 && !at_limit) {
-        dev_fault_inject(d, &(struct dev_fault_request){.fault = fault}, true);
+        const struct dev_fault_request r = {.fault = fault, .any_stream = fault >= DEV_FAULT_SPLIT};
+        dev_fault_inject(d, &r, true);
     }
 }
 
 static void schedule_advance(struct dev_cluster *d, struct dev_schedule *s)
 {
+    /* Tests with the pytest fixture leave the enclosing cluster empty. */
+    s->in_use = s->in_use || dev_stream_exists(d);
+    if (!s->in_use) {
+        s->due_ms = clock_monotonic_ms() + GAP_MIN_MS;
+        return;
+    }
     s->remaining = s->remaining != 0 ? s->remaining : d->options.scheduled;
     enum dev_fault fault = schedule_choose(s, s->remaining);
     s->remaining &= ~(1U << fault);

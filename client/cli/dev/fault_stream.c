@@ -15,8 +15,26 @@ static bool request_send(struct dev_stream_fault *t, enum frame_kind kind,
 {
     char message[ERR_MAX] = "";
     int code = cli_ask(t->cli, kind, m, NULL, reply, message, sizeof message);
+    if (code == SLUICE_E_NOT_FOUND && kind == FRAME_STREAM_DESCRIBE) {
+        err_set(message, "the stream '%s' does not exist", t->request.stream);
+    }
     return code == 0 || err_fail(t->result->message, "%s",
                                  message[0] != '\0' ? message : sluice_error_text(code));
+}
+
+/* Returns why a real cluster would not split or merge this stream's shards, or NULL. */
+static const char *reshard_obstacle(const Sluice__StreamInfo *s, enum dev_fault fault)
+{
+    if (s->scaling_paused_until_ms != 0) {
+        return "does not scale, because Kafka producers have written keys to it";
+    }
+    if (fault == DEV_FAULT_SPLIT) {
+        bool full = s->on_demand && s->max_shards != 0 && s->shard_count >= s->max_shards;
+        return full ? "has its maximum number of shards" : NULL;
+    }
+    return s->by_partition      ? "has distribution kafka, which needs a shard for each partition"
+           : s->shard_count < 2 ? "has only one open shard, so a split must come first"
+                                : NULL;
 }
 
 /* Chooses the stream that was written last, or else the first one, if there is any. */
@@ -25,6 +43,7 @@ static bool stream_choose(struct dev_stream_fault *t)
     char *chosen = t->request.stream, after[sizeof t->request.stream] = "";
     Sluice__StreamList m = SLUICE__STREAM_LIST__INIT;
     m.after = after;
+    int best = -1;
     for (bool more = chosen[0] == '\0'; more;) {
         Sluice__StreamListReply *reply;
         if (!request_send(t, FRAME_STREAM_LIST, &m.base, &reply)) {
@@ -33,7 +52,10 @@ static bool stream_choose(struct dev_stream_fault *t)
         for (size_t i = 0; i < reply->n_streams; i++) {
             const Sluice__StreamInfo *s = reply->streams[i];
             snprintf(after, sizeof after, "%s", s->name);
-            if (chosen[0] == '\0' || get_u64(s->id.data) == t->last_stream) {
+            bool suits = t->request.any_stream && reshard_obstacle(s, t->request.fault) == NULL;
+            int rank = 2 * suits + (get_u64(s->id.data) == t->last_stream);
+            if (rank > best) {
+                best = rank;
                 memcpy(chosen, after, sizeof after);
             }
         }
@@ -109,14 +131,17 @@ static bool stream_reshard(struct dev_stream_fault *t, const Sluice__StreamInfo 
     const Sluice__ShardInfo *above = shard_neighbor(s, shard, 1);
     const Sluice__ShardInfo *below = shard_neighbor(s, shard, -1);
     char *message = t->result->message;
+    const char *obstacle = reshard_obstacle(s, t->request.fault);
+    if (obstacle != NULL) {
+        return err_fail(message, "the stream '%s' %s", s->name, obstacle);
+    }
     Sluice__StreamReshard m = SLUICE__STREAM_RESHARD__INIT;
     m.name = s->name;
     m.shard = shard->shard;
     if (t->request.fault == DEV_FAULT_SPLIT) {
         err_set(message, "split shard %u of '%s'", m.shard, s->name);
-    } else if (above == NULL && below == NULL) {
-        return err_fail(message, "the stream '%s' has only one open shard", s->name);
     } else {
+        sluice_assert(above != NULL || below != NULL);
         m.kind = SLUICE__STREAM_RESHARD__KIND__MERGE;
         m.shard = above != NULL ? shard->shard : below->shard;
         m.adjacent = above != NULL ? above->shard : shard->shard;
@@ -170,6 +195,18 @@ static int step_apply(void *arg)
     }
     t->result->done = stream_choose(t) && fault_apply(t);
     return CLI_DONE;
+}
+
+static int step_find_stream(void *arg)
+{
+    struct dev_stream_fault t = {.cli = arg, .result = &(struct dev_fault_result){0}};
+    bool found = cli_open(t.cli) && stream_choose(&t) && t.request.stream[0] != '\0';
+    return found ? CLI_DONE : CLI_FAILED;
+}
+
+bool dev_stream_exists(struct dev_cluster *d)
+{
+    return dev_children_call(&d->children, "listing the streams", step_find_stream, d->cli);
 }
 
 struct dev_fault_result dev_fault_on_stream(struct dev_cluster *d,

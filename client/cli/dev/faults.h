@@ -29,6 +29,7 @@ enum dev_fault {
 struct dev_fault_request {
     enum dev_fault fault;
     char stream[256]; /* "": the stream that was written last */
+    bool any_stream;  /* if that stream cannot be resharded, another one will do */
 };
 
 struct dev_fault_result {
@@ -50,9 +51,12 @@ struct dev_faults {
     uint64_t started_ms;
     uint64_t injected[DEV_FAULTS];
     uint64_t puts[DEV_FAULTS]; /* during outages */
+    unsigned unreported;       /* a bit for each fault whose first hit is not in the timeline yet */
+    uint64_t hits_before[DEV_FAULTS];
     /* The outage of shared->down. */
     enum dev_fault outage;
     uint64_t outage_until_ms; /* 0: the node runs again, but is not ready yet */
+    uint64_t ready_by_ms;
     uint64_t puts_seen, counts_until_ms;
 };
 
@@ -71,6 +75,8 @@ struct dev_fault_result dev_fault_inject(struct dev_cluster *d, const struct dev
 /* fault_stream.c: splits or merges a stream's shards, or for an outage finds a shard's leader. */
 struct dev_fault_result dev_fault_on_stream(struct dev_cluster *d,
                                             const struct dev_fault_request *r);
+/* Returns true if the cluster has a stream. */
+bool dev_stream_exists(struct dev_cluster *d);
 
 /* fault_schedule.c: begins the timeline, and arms the faults that the first requests meet. */
 void dev_schedule_begin(struct dev_cluster *d);
