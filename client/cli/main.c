@@ -408,6 +408,9 @@ int main(int argc, char **argv)
             c.program = argv + i + 1;
             break;
         } else if (!only_words && strcmp(argv[i], "--") == 0) {
+            if (c.command == &cli_dev_command && cli_value(&c, "faults") != NULL) {
+                return cli_usage(&c, "a command must follow --");
+            }
             only_words = true;
         } else if (!only_words && (strcmp(argv[i], "--help") == 0 || strcmp(argv[i], "-h") == 0)) {
             wants_help = true;

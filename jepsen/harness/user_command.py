@@ -17,7 +17,7 @@ import subprocess
 import threading
 import traceback
 from argparse import Namespace
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
 from pathlib import Path
 from typing import Any, NoReturn
 
@@ -27,10 +27,12 @@ from .fault import Fault
 from .user_cluster import report
 
 HARNESS_FAILED, CANNOT_RUN, NOT_FOUND = 125, 126, 127  # as with env(1) and timeout(1)
+INTERRUPTED = -signal.SIGINT  # Ctrl-C has ended the run
 OPTIONS = ('faults', 'seed', 'nodes', 'fs', 'set', 'patience', 'dir', 'keep', 'build')
 STOP_SIGNALS = {signal.SIGINT, signal.SIGQUIT, signal.SIGTERM, signal.SIGHUP}
 SI_KERNEL = 0x80  # the origin of a signal that the terminal has sent to its whole foreground group
 STOP_S = 10
+PR_SET_CHILD_SUBREAPER = 36
 CALLER_PATH = os.environ.get('PATH', os.defpath)
 FIXTURE = Path(__file__).resolve().parents[2] / 'client/python/sluice/testing.py'
 
@@ -124,8 +126,28 @@ def start_command(words: list[str], variables: dict[str, str]) -> subprocess.Pop
     )
 
 
+def list_children() -> set[int]:
+    """Omits the cleaner of a nested `sluice dev`, which deletes its directory and then exits."""
+    listing = Path('/proc/thread-self/children')  # an optional feature of the kernel
+    pids = listing.read_text().split() if listing.exists() else []
+    return {int(p) for p in pids if Path(f'/proc/{p}/comm').read_bytes() != b'sluice-cleaner\n'}
+
+
+@contextlib.contextmanager
+def adopt_orphans() -> Iterator[None]:
+    """Kills the command's processes at the end. They would connect to the next run's cluster."""
+    others = list_children()
+    world.libc.prctl(PR_SET_CHILD_SUBREAPER, 1, 0, 0, 0)
+    yield
+    while orphans := list_children() - others:
+        for pid in orphans:
+            os.kill(pid, signal.SIGKILL)
+            os.waitpid(pid, 0)
+
+
 def supervise(words: list[str], variables: dict[str, str], cluster_pid: int) -> int:
-    """Runs the command and forwards signals to it. Returns the exit status of the run."""
+    """Runs the command and forwards signals to it. Returns the exit status, or INTERRUPTED."""
+    interrupted = False
     awaited = STOP_SIGNALS | {signal.SIGCHLD}
     signal.pthread_sigmask(signal.SIG_BLOCK, awaited)
     try:
@@ -137,9 +159,12 @@ def supervise(words: list[str], variables: dict[str, str], cluster_pid: int) -> 
         if (code := process.poll()) is not None:
             status = 128 - code if code < 0 else code
             report(f'the command exited with status {status}')
-            return status
+            return INTERRUPTED if interrupted and status == 128 + signal.SIGINT else status
+        for orphan in list_children() - {cluster_pid, process.pid}:
+            os.waitpid(orphan, os.WNOHANG)
         got = signal.sigwaitinfo(awaited)
         typed = got.si_code == SI_KERNEL and got.si_signo != signal.SIGHUP
+        interrupted |= typed
         if got.si_signo in STOP_SIGNALS and not typed:
             process.send_signal(got.si_signo)
     process.terminate()
@@ -173,9 +198,10 @@ def run(options: Namespace, tidy: Callable[[int], None]) -> int:
             line = pipe.readline()
         if line:
             variables = make_environment(json.loads(line)) | {'PATH': path}
-            status = supervise(options.command, variables, cluster_pid)
+            with adopt_orphans():
+                status = supervise(options.command, variables, cluster_pid)
     except KeyboardInterrupt:  # before the command has started
-        status = 128 + signal.SIGINT
+        status = INTERRUPTED
     finally:
         os.kill(cluster_pid, signal.SIGTERM)
         code = os.waitstatus_to_exitcode(os.waitpid(cluster_pid, 0)[1])
@@ -184,5 +210,9 @@ def run(options: Namespace, tidy: Callable[[int], None]) -> int:
         report('the harness or its cluster failed, so the result of the command is unknown')
         status = HARNESS_FAILED
     node_failed = user_cluster.summarize(options)
-    tidy(HARNESS_FAILED if node_failed else status)
+    tidy(HARNESS_FAILED if node_failed else 0 if status == INTERRUPTED else status)
+    if status == INTERRUPTED:  # after an ordinary exit, a shell would continue its loop or script
+        signal.signal(signal.SIGINT, signal.SIG_DFL)
+        signal.pthread_sigmask(signal.SIG_UNBLOCK, [signal.SIGINT])
+        signal.raise_signal(signal.SIGINT)
     return status

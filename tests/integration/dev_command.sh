@@ -21,6 +21,9 @@ for options in --faults={fire,,'manual,split'} '--seed 1' '--faults all --seed x
 done
 check "a fault without a cluster" exits 1 sluice dev fault leader
 check "a missing command" exits 127 sluice dev -- ./missing
+check "an empty command" exits 2 timeout 20 sluice dev --faults all --
+check "a quoted command" exits 127 sluice dev -- 'npm test'
+check "needs a shell" says 'sh -c'
 check "a node that fails by itself ends the command" exits 1 sluice dev --faults manual -- sh -c \
     'kill -KILL $(pgrep -o -x -P $(jq .pid "$SLUICE_DEV_CLUSTER/ready.json") sluiced); sleep 600'
 check "with the reason" says 'node . was killed by signal 9'
@@ -49,6 +52,10 @@ for ending in TERM:143 KILL:137; do
     check "the status after $ending" ends_with "${ending#*:}" 30 "$dev"
     check "nothing is left after $ending" until_ok 10 nothing_is_left
 done
+
+check "a command leaves a nested cluster running" exits 0 sluice dev -- \
+    bash -c 'read -r < <(sluice -o json dev --temporary --port 0)'
+check "whose directory is deleted" until_ok 10 nothing_is_left
 
 check "an ordinary cluster has no faults" exits 1 sluice dev --dir kept -- sluice dev fault leader
 check "and the error explains that" says 'cannot reach a cluster with faults'

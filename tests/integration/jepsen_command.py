@@ -177,6 +177,12 @@ sys.exit(7 if os.system("sluice stream create cleanup") == 0 else 1)"""
     run.await_message("waiting for Ctrl-C")
     os.write(keyboard, b"\x03")
     run.expect("Ctrl-C arrives once, and the cluster remains for the cleanup", 7)
+    script = "setsid sleep 60 >&2 & echo $!; echo started >&2; exec cat"
+    run = Run(NO_FAULTS, "sh", "-c", script, prefix=("setsid", "-c"), stdin=terminal)
+    run.await_message("started")
+    os.write(keyboard, b"\x03")
+    orphan = int(run.expect("a shell learns that Ctrl-C ended the run", -signal.SIGINT))
+    check("the command's other processes have ended", not Path(f"/proc/{orphan}").exists())
 
 
 def case_harness_failure():

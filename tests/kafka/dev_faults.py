@@ -340,6 +340,12 @@ def test_terminal():
         time.sleep(1)
         os.write(terminal, b"\x03")
         equal("it handles Ctrl-C, and still has its cluster", dev.wait(), 9)
+    script = "sluice dev -- sh -c 'echo started; exec sleep 600'; echo continued"
+    command = ["setsid", "--ctty", "bash", "-c", script]
+    with subprocess.Popen(command, stdin=other, stdout=subprocess.PIPE) as shell:
+        equal("a script starts the command", shell.stdout.readline(), b"started\n")
+        os.write(terminal, b"\x03")
+        equal("Ctrl-C also ends the script", shell.stdout.read(), b"")
 
 
 def test_guide():

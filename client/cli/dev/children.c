@@ -44,11 +44,12 @@ void dev_children_watch_parent(struct dev_children *c)
 }
 
 /* Returns the next signal, or -1 if none arrives within `ms` or if it is for the command. */
-static int signal_wait(const struct dev_children *c, unsigned ms)
+static int signal_wait(struct dev_children *c, unsigned ms)
 {
     const struct timespec timeout = {.tv_sec = ms / 1000, .tv_nsec = (long)(ms % 1000) * 1000000};
     siginfo_t info;
     int received = sigtimedwait(&c->signals, &info, &timeout);
+    c->interrupted |= received == SIGINT && info.si_code == SI_KERNEL;
     if (c->command == 0 || received < 0 || received == SIGCHLD) {
         return received;
     }
@@ -62,6 +63,16 @@ int dev_exit_status(int wait_status)
 {
     return WIFSIGNALED(wait_status) ? EXIT_SIGNAL_BASE + WTERMSIG(wait_status)
                                     : WEXITSTATUS(wait_status);
+}
+
+int dev_children_finish(const struct dev_children *c)
+{
+    if (c->interrupted && c->status == EXIT_SIGNAL_BASE + SIGINT) {
+        signal(SIGINT, SIG_DFL);
+        raise(SIGINT);
+        sigprocmask(SIG_UNBLOCK, &c->signals, NULL);
+    }
+    return c->status;
 }
 
 /* ---- starting ---- */
@@ -280,7 +291,7 @@ bool dev_children_call(struct dev_children *c, const char *activity, int (*run)(
 
 /* Sends SIGTERM and waits. Returns false if the child is still running after the timeout, or if the
  * user pressed Ctrl-C again, which sets *interrupted. */
-static bool child_terminate(const struct dev_children *c, const struct dev_child *child,
+static bool child_terminate(struct dev_children *c, const struct dev_child *child,
                             bool *interrupted)
 {
     kill(child->pid, SIGTERM);

@@ -43,6 +43,7 @@ struct dev_children {
     bool temporary;      /* the logs and the data are deleted at exit */
     bool stop_requested; /* by SIGINT, SIGTERM or SIGHUP, or by the parent's exit */
     bool failed;         /* an essential child has exited, and the error has been printed */
+    bool interrupted;    /* the user has pressed Ctrl-C */
     bool kill_at_stop;   /* an orderly stop would only wait for timeouts */
     /* Runs the user's command (command.c); 0: none. Signals are forwarded to it, and its exit is a
      * request to stop. */
@@ -74,5 +75,8 @@ bool dev_children_call(struct dev_children *c, const char *activity, int (*run)(
 /* Stops the children in reverse order. Kills them after a timeout or another Ctrl-C, if their data
  * is temporary, or if the first child, on which the others depend, has exited. */
 void dev_children_stop(struct dev_children *c);
+/* Returns c->status. If that is the result of Ctrl-C, ends this process with SIGINT instead,
+ * because a shell would otherwise continue its loop or script. */
+int dev_children_finish(const struct dev_children *c);
 
 #endif

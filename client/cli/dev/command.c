@@ -10,6 +10,7 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
+#include "client/cli/dev/temporary.h"
 #include "proto/util/str.h"
 #include "proto/util/strbuf.h"
 
@@ -119,8 +120,24 @@ static _Noreturn void command_main(const struct dev_cluster *d)
     sigprocmask(SIG_SETMASK, &none, NULL);
     execvp(argv[0], argv);
     int status = errno == ENOENT ? EXIT_NOT_FOUND : EXIT_NOT_EXECUTABLE;
-    cli_error("cannot run %s: %s", argv[0], strerror(errno));
+    bool needs_shell = errno == ENOENT && strpbrk(argv[0], " =") != NULL;
+    cli_error("cannot run %s: %s%s", argv[0], strerror(errno),
+              needs_shell ? ". For a shell command, use -- sh -c 'COMMAND'" : "");
     _exit(status);
+}
+
+/* The cleaner of a nested cluster exits by itself once it has deleted that cluster's directory. */
+static bool process_is_cleaner(pid_t pid)
+{
+    char path[32], name[32];
+    snprintf(path, sizeof path, "/proc/%d/comm", pid);
+    FILE *file = fopen(path, "re");
+    if (file == NULL) {
+        return false;
+    }
+    bool named = fgets(name, sizeof name, file) != NULL;
+    fclose(file);
+    return named && strcmp(name, DEV_CLEANER_NAME "\n") == 0;
 }
 
 /* Kills one child of this process, which then adopts that child's children. Returns false if there
@@ -135,8 +152,8 @@ static bool keeper_kill_child(void)
     }
     while (!killed && fscanf(list, "%15s", word) == 1) {
         pid_t pid = (pid_t)strtol(word, NULL, 10);
-        killed = pid > 0 && waitpid(pid, NULL, WNOHANG) == 0 && kill(pid, SIGKILL) == 0 &&
-                 waitpid(pid, NULL, 0) == pid;
+        killed = pid > 0 && waitpid(pid, NULL, WNOHANG) == 0 && !process_is_cleaner(pid) &&
+                 kill(pid, SIGKILL) == 0 && waitpid(pid, NULL, 0) == pid;
     }
     fclose(list);
     return killed;

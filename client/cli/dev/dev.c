@@ -242,7 +242,7 @@ static int supervise(struct dev_cluster *d)
     dev_temporary_delete(&temporary);
     dev_faults_close(d);
     if (d->cli->program != NULL) {
-        return d->children.status;
+        return dev_children_finish(&d->children);
     }
     return d->children.stop_requested ? CLI_DONE : CLI_FAILED;
 }

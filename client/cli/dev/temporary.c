@@ -28,7 +28,7 @@ static _Noreturn void cleaner_main(const char *path, int fd)
     /* In its own session it survives a kill of the process group. It keeps no other descriptor,
      * because the caller of `sluice dev` may be waiting for the end of the output. */
     setsid();
-    prctl(PR_SET_NAME, "sluice-cleaner");
+    prctl(PR_SET_NAME, DEV_CLEANER_NAME);
     dup2(fd, STDIN_FILENO);
     closefrom(STDIN_FILENO + 1);
     char byte;

@@ -6,6 +6,8 @@
 #include <stdbool.h>
 #include <sys/types.h>
 
+#define DEV_CLEANER_NAME "sluice-cleaner"
+
 /* Zero-initialized: there is no directory. */
 struct dev_temporary {
     char path[PATH_MAX];
