@@ -194,7 +194,9 @@ void machine_stream_change(struct controller_machine *m, const struct controller
         now.version++; /* shards hear of it through their own logs (rule F32) */
         s->settings = now;
     }
-    if (on_demand && !s->on_demand && m->level >= FEATURE_LEVEL_SCALING) {
+    bool warms_up =
+        e->warm && e->warm_mibps > s->warm_mibps && m->level >= FEATURE_LEVEL_SCALING_LIMITS;
+    if (on_demand && (!s->on_demand || warms_up) && m->level >= FEATURE_LEVEL_SCALING) {
         map_scaling_began(&s->scaling, m->time_ms);
     }
     s->on_demand = on_demand;

@@ -104,7 +104,7 @@ const struct cli_command cli_shard_heat = {
 
 /* ---- explain ---- */
 
-enum { PEAK_DAYS = 30 };
+enum { PEAK_DAYS = 30, WARM_UP_GAP_MS = 30000 };
 
 static const char *reason_text(const Sluice__ScalingDecision *d)
 {
@@ -298,6 +298,14 @@ static void print_history(const Sluice__StreamLoadReply *r)
     }
 }
 
+/* A running warm-up has planned splits, or has started one in the last half minute. */
+static bool is_warm_up_waiting(const Sluice__StreamLoadReply *r)
+{
+    uint64_t last_ms = r->n_decisions > 0 ? r->decisions[r->n_decisions - 1]->ms : 0;
+    return r->n_shards * r->shard_bytes_per_s < (uint64_t)r->warm_mibps << 20 && r->n_next == 0 &&
+           r->now_ms >= last_ms + WARM_UP_GAP_MS;
+}
+
 static int run_explain(struct cli *c)
 {
     Sluice__StreamLoadReply *r;
@@ -332,6 +340,11 @@ static int run_explain(struct cli *c)
         if (r->paused_until_ms != 0) {
             cli_time_text(r->paused_until_ms, until);
             printf("Scaling is paused until %s because of Kafka writes.\n", until);
+            if (is_warm_up_waiting(r)) {
+                printf("The warm throughput of %u MiB/s waits for the end of the pause, because "
+                       "new shards would move keys. To accept that, add Kafka partitions.\n",
+                       r->warm_mibps);
+            }
         } else if (r->merges_paused_until_ms != 0) {
             cli_time_text(r->merges_paused_until_ms, until);
             printf("Merges are paused until %s because Kafka clients use the partitions.\n", until);

@@ -8,6 +8,7 @@
 #include "server/aws/endpoint/shard_filter.h"
 #include "server/keys/seal.h"
 #include "server/state/controller_entry.h"
+#include "server/state/warm_up.h"
 
 #define TEXT(t) (int)min_u64((t).n, 512), (t).n > 0 ? (t).p : ""
 
@@ -59,7 +60,8 @@ const char *stream_status_name(const struct call *c, const struct map_stream *s)
 {
     static const char *const names[] = {"CREATING", "ACTIVE", "UPDATING", "DELETING"};
     bool may_grow = s->status == STREAM_ACTIVE && s->on_demand && s->n_open < STREAM_SHARDS_MAX;
-    bool warming = may_grow && stream_warm_now(c, s) < s->warm_mibps;
+    bool warming = may_grow && stream_warm_now(c, s) < s->warm_mibps &&
+                   !warm_up_must_wait(s, env_wall_ms(c->k->lane->env));
     return names[warming ? STREAM_UPDATING : s->status];
 }
 

@@ -13,6 +13,7 @@
 #include "server/control/streams/streams_impl.h"
 #include "server/control/streams/write_notice.h"
 #include "server/state/stream_quota.h"
+#include "server/state/warm_up.h"
 
 enum {
     DAY_MS = 86400000,
@@ -117,6 +118,9 @@ static void compute_plan(struct controller *c, struct scaling_input *in, struct 
     if (plan->n_steps > 0 && quota_state_any(c->map->access)) { /* counting shards takes time */
         in->shards_max = get_shard_limit(c, s);
         scaling_plan(in, plan);
+    }
+    if (warm_up_must_wait(s, controller_time(c))) {
+        plan->n_steps = 0; /* a paused stream has no other steps */
     }
 }
 

@@ -142,6 +142,11 @@ STORY(scaling_stops_at_the_quota)
     limit_account(w, QUOTA_SHARDS, 6);
     run_ms(w, 20000);
     CHECK(find_stream(w, "s")->n_open == 6);
+    /* After a keyed write, a higher quota must not resume the warm-up. */
+    CHECK(produce(kafka_dial(w, 0), numbered(0, 1))->error_code == 0);
+    run_ms(w, 10000);
+    limit_account(w, QUOTA_SHARDS, 20);
+    CHECK(find_stream(w, "s")->n_open == 6);
 }
 
 STORY(a_full_account_keeps_its_records_through_failovers)
