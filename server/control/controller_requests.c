@@ -23,6 +23,7 @@
 #include "proto/util/err.h"
 #include "server/control/addresses.h"
 #include "server/control/quotas/quotas.h"
+#include "server/state/scaling_plan.h"
 
 /* What to do when the proposal's end is known: each kind has its own. */
 struct lead {
@@ -167,6 +168,15 @@ static void lead_create(struct call *call)
         call_error(call, SLUICE_E_INVALID, "more replicas than there are nodes");
         return;
     }
+    /* Clients assume 1 MiB/s for each shard, but the cluster's limit may be lower. */
+    uint64_t warm_shards =
+        m->on_demand ? scaling_warm_shards(settings_write_limits(c->settings), m->warm_mibps) : 0;
+    if (warm_shards > STREAM_SHARDS_MAX) {
+        sluice__stream_create__free_unpacked(m, NULL);
+        call_error(call, SLUICE_E_LIMIT, "this warm throughput needs more than 10000 shards");
+        return;
+    }
+    m->shards = (uint32_t)max_u64(m->shards, warm_shards);
     struct controller_entry e = {.kind = CONTROLLER_STREAM_CREATE, .shards = m->shards, .replicas = replicas, .on_demand = m->on_demand,
                                  .retention_hours = m->retention_hours != 0 ? m->retention_hours : 24,
                                  .limits_off = strcmp(c->settings->limits, "off") == 0, .record_max = m->record_max != 0 ? m->record_max : (uint32_t)c->settings->record_max, .warm_mibps = m->warm_mibps};

@@ -8,7 +8,7 @@ root=$(cd "$(dirname "${BASH_SOURCE[0]}")/../.." && pwd)
 start_empty() {
     [ -z "$node" ] || { kill "$node" && wait "$node"; }
     rm -rf "$work/data"
-    node_start --auth on
+    node_start --auth on "$@"
     read -r AWS_ACCESS_KEY_ID AWS_SECRET_ACCESS_KEY <"$work/data/administrator"
     export AWS_ACCESS_KEY_ID AWS_SECRET_ACCESS_KEY
 }
@@ -37,4 +37,10 @@ status "a restore" 0 "$sluice" cluster restore "$work/backup" --passphrase-file 
 check "the maximum is restored" until_prints 10 '[3,3]' counts describe
 update 0 --max-shards 0
 check "the maximum is removed" until_prints 10 '[4,null]' counts explain
+
+start_empty --shard-bytes-per-s 524288
+status "too much warm throughput" 1 "$sluice" stream create s --mode on-demand --warm 5001
+told "the reason" "needs more than 10000 shards"
+status "a stream of small shards" 0 "$sluice" stream create s --mode on-demand --warm 3
+told "it is warm from the start" "with 6 shards"
 checked cli_scaling
