@@ -10,6 +10,10 @@ enum {
      * shard is throttling. Two splits isolate the key. */
     REST_PERMILLE = 300,
     REST_THROTTLED_PERMILLE = 20,
+    /* At this multiple of its target, a stream has a shard for every key with this load. */
+    SURPLUS_FACTOR = 8,
+    HEAVY_KEY_PERMILLE = 1000 / (2 * SURPLUS_FACTOR),
+    STEADY_KEY_MS = 120000,
     ABOVE_LIMIT_MS = 1500 /* observation time after which one full allowance is below the limit */
 };
 
@@ -108,6 +112,16 @@ static bool needs_split(const struct scaling_input *in, const struct scaling_sha
     return (throttled || hot) && scaling_split_helps(x);
 }
 
+/* A hot key that keeps changing, such as a timestamp, would split one shard after another without
+ * end. So a stream that is far above its target splits only for a heavy key that stays. */
+static bool may_be_passing_key(const struct scaling_input *in, const struct scaling_plan *plan,
+                               const struct scaling_shard *x)
+{
+    return in->n >= SURPLUS_FACTOR * plan->wanted &&
+           x->load_permille >= x->rest_permille + HEAVY_KEY_PERMILLE &&
+           !(x->full && x->throttled_ms >= STEADY_KEY_MS);
+}
+
 bool scaling_held_by_key(const struct scaling_shard *x)
 {
     return (x->full || is_near_limit(x)) && x->key_permille > SCALING_KEY_PERCENT * 10 &&
@@ -171,7 +185,8 @@ static const struct scaling_shard *next_to_split(const struct scaling_input *in,
         const struct scaling_shard *x = &in->shards[i];
         struct hash128 at;
         if (can_reshard(x->shard) && !already_planned(out, x->shard) && find_split_point(x, &at) &&
-            (!hot_only || needs_split(in, x)) && (best == NULL || splits_before(x, best))) {
+            (!hot_only || (needs_split(in, x) && !may_be_passing_key(in, out, x))) &&
+            (best == NULL || splits_before(x, best))) {
             best = x;
         }
     }

@@ -25,6 +25,7 @@ struct traffic_pattern {
     unsigned needed;   /* the fewest shards that serve the peak */
     double rate;       /* over random keys */
     double hot_key;    /* more load, on one key */
+    unsigned key_s;    /* that key changes in this interval, as a timestamp does */
     double backfill;   /* seconds of one shard's limit, sent as fast as they are accepted */
     unsigned period_s; /* one second of `rate` is sent at once, in this interval */
     unsigned day_s;    /* the rate follows a sine wave, between a tenth and all of `rate` */
@@ -63,7 +64,7 @@ struct traffic_batch {
 
 struct traffic_source {
     struct traffic_pattern pattern;
-    uint64_t random, now_ms;
+    uint64_t random, now_ms, key_offset;
     /* The caller sets the first keys of the open shards before each tick. */
     struct hash128 firsts[SHARDS_MAX];
     unsigned n_shards;
@@ -91,8 +92,11 @@ static inline void traffic_enqueue(struct traffic_source *t, struct traffic_reco
 
 static inline void traffic_create(struct traffic_source *t, double count, bool hot)
 {
+    if (hot && t->pattern.key_s != 0 && t->now_ms % (t->pattern.key_s * 1000ull) == 0) {
+        t->key_offset = traffic_random(t);
+    }
     for (unsigned i = 0; i < count; i++, t->created++) {
-        uint64_t high = hot ? UINT64_MAX / 3 : traffic_random(t);
+        uint64_t high = hot ? UINT64_MAX / 3 + t->key_offset : traffic_random(t);
         high = t->pattern.skewed && traffic_random(t) % 5 != 0 ? high / 64 : high;
         struct traffic_record r = {.counts = !hot};
         put_u64(r.key.b, __builtin_bswap64(high));

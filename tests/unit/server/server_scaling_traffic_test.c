@@ -275,6 +275,22 @@ static void a_single_burst_splits_nothing(void **state)
     close_stream(m);
 }
 
+/* Each key overloads whichever shard it has, so no number of shards would serve it. */
+static void a_changing_hot_key_adds_few_shards(void **state)
+{
+    (void)state;
+    struct modeled_stream *m = open_stream((struct traffic_pattern){.hot_key = 3, .key_s = 1}, 1);
+    run_seconds(m, 600);
+    unsigned shards = m->n;
+    assert_in_range(shards, 4, 64);
+    /* A key that stays is still separated from the others. */
+    m->traffic.pattern = (struct traffic_pattern){.rate = 1, .hot_key = 3, .skewed = true};
+    m->traffic.key_offset = UINT64_MAX / 128 - UINT64_MAX / 3;
+    run_seconds(m, 150);
+    assert_true(m->n > shards);
+    close_stream(m);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -282,6 +298,7 @@ int main(void)
         cmocka_unit_test(steps_of_any_size_are_served),
         cmocka_unit_test(only_sustained_accepted_load_is_remembered),
         cmocka_unit_test(a_single_burst_splits_nothing),
+        cmocka_unit_test(a_changing_hot_key_adds_few_shards),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
