@@ -46,7 +46,7 @@ int scaling_check_update(struct controller *c, const Sluice__StreamUpdate *m,
 {
     bool on_demand =
         m->mode != 0 ? m->mode == SLUICE__STREAM_UPDATE__MODE__ON_DEMAND : s->on_demand;
-    if (!on_demand || (!m->warm && !m->set_max_shards)) {
+    if (!on_demand || (s->on_demand && !m->warm && !m->set_max_shards)) {
         return SLUICE_E_OK;
     }
     uint32_t max = m->set_max_shards ? m->max_shards : map_scaling_limits(s->scaling).max_shards;
@@ -59,6 +59,8 @@ int scaling_check_update(struct controller *c, const Sluice__StreamUpdate *m,
                         "maximum of %u for stream %.64s",
                         mibps, (unsigned long long)shards, max, s->name);
     }
-    int code = m->set_max_shards ? scaling_check_shrinking(c, s, max, err) : SLUICE_E_OK;
+    uint32_t enforced = s->on_demand ? map_scaling_limits(s->scaling).max_shards : 0;
+    bool lowered = max < (enforced != 0 ? enforced : STREAM_SHARDS_MAX);
+    int code = lowered ? scaling_check_shrinking(c, s, max, err) : SLUICE_E_OK;
     return code == SLUICE_E_OK && m->warm ? check_warm_growth(c, s, shards, err) : code;
 }
