@@ -21,6 +21,7 @@ struct kafka_producer {
     bool blocks_next;        /* the last batch failed, and its successor must fail too */
     uint32_t next_sequence;  /* of that successor */
     uint32_t forwarded;      /* batches in a row that went to another node */
+    uint32_t partitions;     /* of the topic, at the first batch or the last refusal for growth */
     bool has_failed;         /* since the last stored batch */
     uint32_t first_sequence; /* of the first batch that failed since then */
     bool may_resume;         /* no lower sequence has followed that batch */

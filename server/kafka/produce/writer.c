@@ -411,6 +411,20 @@ static bool should_redirect(const struct kafka_write *write, struct kafka_produc
            write->wants_response && kafka_node_address(write->call, leader).port != 0;
 }
 
+/* Returns true, once for each partition count, if a throttled producer should look up the new
+ * partitions. Like a redirect, that is left to idempotent producers. */
+static bool should_announce_growth(const struct kafka_write *write, struct kafka_producer *producer,
+                                   const struct map_stream *s)
+{
+    bool announce = producer->partitions != 0 && producer->partitions < s->n_partitions &&
+                    s->on_demand && write->writer->single_until_ms != 0 &&
+                    write->batch.producer_id >= 0 && write->wants_response;
+    if (announce || producer->partitions == 0) {
+        producer->partitions = s->n_partitions;
+    }
+    return announce;
+}
+
 /* Sends or refuses the write. Returns false if it has to wait. */
 static bool try_write(struct kafka_writer *w, struct kafka_write *write)
 {
@@ -434,6 +448,8 @@ static bool try_write(struct kafka_writer *w, struct kafka_write *write)
         return false;
     } else if (!write->large && should_redirect(write, producer)) {
         refuse_for_now(write, "another node leads the partition");
+    } else if (should_announce_growth(write, producer, shard->stream)) {
+        refuse_for_now(write, "the partition is throttled, and the topic has new partitions");
     } else if (write->large) {
         start_large_write(write, shard);
     } else {
