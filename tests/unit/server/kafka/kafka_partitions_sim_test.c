@@ -217,8 +217,14 @@ STORY(scaling_pauses_for_an_hour_after_a_write)
 STORY(accepted_warm_throughput_arrives_during_a_pause)
 {
     struct kafka_client *c = open_topic(w, 3);
+    CHECK(set_capacity(w, 0, 0) == 0);
+    run_ms(w, 40000);
     CHECK(set_capacity(w, 8, 8) == 0);
     append(c, 0, 1);
+    run_ms(w, 100);
+    unsigned leader = controller_leader(w);
+    node_down(w, leader, SIM_CRASH_KILL);
+    node_up(w, leader);
     run_ms(w, 15000);
     CHECK(current_stream(w)->n_open == 8);
     Sluice__StreamReshard above_maximum = SLUICE__STREAM_RESHARD__INIT;
@@ -259,6 +265,42 @@ STORY(an_overloaded_partition_is_not_split)
         produce(c, without_keys(10));
     }
     CHECK(current_stream(w)->n_open == 4);
+}
+
+STORY(a_throttled_idempotent_producer_learns_of_new_partitions)
+{
+    w->tune = kafka_with_limits;
+    struct kafka_client *c = open_topic(w, 3);
+    CHECK(produce(c, without_keys(50))->error_code == 0);
+    CHECK(produce(c, sequenced(without_keys(50), 7, 0))->error_code == 0);
+    CHECK(set_capacity(w, 0, 0) == 0);
+    run_ms(w, 6000);
+    unsigned refusals = 0;
+    for (uint32_t i = 1; i <= 4; i++) {
+        CHECK(produce(c, without_keys(50))->error_code == 0);
+        int error = produce(c, sequenced(without_keys(50), 7, 50 * (i - refusals)))->error_code;
+        CHECK(error == 0 || error == KAFKA_E_NOT_LEADER_OR_FOLLOWER);
+        refusals += error != 0;
+    }
+    CHECK(refusals == 1);
+}
+
+STORY(a_pause_refuses_only_a_lower_maximum)
+{
+    struct kafka_client *c = open_topic(w, 3);
+    CHECK(set_capacity(w, 0, 2) == 0);
+    run_ms(w, 4000);
+    CHECK(set_capacity(w, 0, 1) == 0);
+    run_ms(w, 4000);
+    append(c, 1, 1);
+    run_ms(w, 2000);
+    CHECK(current_stream(w)->n_open == 2 && set_capacity(w, 0, 1) == 0);
+    Sluice__StreamUpdate m = SLUICE__STREAM_UPDATE__INIT;
+    m.name = (char *)"s";
+    m.mode = SLUICE__STREAM_UPDATE__MODE__PROVISIONED;
+    change_stream(w, FRAME_STREAM_UPDATE, &m);
+    m.mode = SLUICE__STREAM_UPDATE__MODE__ON_DEMAND;
+    CHECK(request_code(dial(w, 0), FRAME_STREAM_UPDATE, &m) == SLUICE_E_INVALID);
 }
 
 /* One of the four nodes has no replica. */
@@ -407,6 +449,8 @@ int main(void)
         cmocka_unit_test(accepted_warm_throughput_arrives_during_a_pause),
         cmocka_unit_test(writes_without_keys_pause_only_merges),
         cmocka_unit_test(an_overloaded_partition_is_not_split),
+        cmocka_unit_test(a_throttled_idempotent_producer_learns_of_new_partitions),
+        cmocka_unit_test(a_pause_refuses_only_a_lower_maximum),
         cmocka_unit_test(every_node_names_the_leader),
         cmocka_unit_test(offsets_settings_and_groups_survive_a_restore),
         cmocka_unit_test(native_clients_cannot_manage_the_groups_applications),
