@@ -18,7 +18,7 @@ R1   unit raft_rules_test r1_ack_clamp
 R2   unit raft_rules_test r2_hold_back
 R3   --disable-raft=0x8      1-10     -
 R4   --disable-raft=0x10     10-20    full-disk
-R5   --disable-raft=0x20     261-330  slow-disk
+R5   --disable-raft=0x20     1-600    slow-disk
 R5   unit raft_rules_test r5_persist_before_send
 R6   unit raft_rules_test r6_installing
 R7   --disable-raft=0x80     31-60    moves
@@ -31,7 +31,7 @@ R12  unit raft_rules_test r12_sole_voter
 F1   --disable-journal=0x1   1-20     -
 F2   unit storage_safety_test test_f2
 F3   --disable-journal=0x4   1-60     kill-power
-F7   --disable-journal=0x8   1-200    recycle
+F7   --disable-journal=0x8   321-999  recycle
 F8   unit storage_safety_test test_f8
 F43  --disable-journal=0x40  1-1      tails
 SYNC --disable-journal=0x20  1-20     -
