@@ -171,7 +171,7 @@ static struct statement_pair make_pair(const struct edit_work *w, size_t previou
 static unsigned count_kept_calls(const struct plan_statement *s, const struct edit_statement *edit)
 {
     unsigned n = 0;
-    for (size_t k = 0; edit->calls != NULL && k < s->spec->n_calls; k++) {
+    for (size_t k = 0; edit->calls != NULL && s->spec != NULL && k < s->spec->n_calls; k++) {
         n += edit->calls[k] != EDIT_NONE;
     }
     return n;

@@ -355,6 +355,7 @@ static int continue_newest(struct stream_restore *x, struct stream_source *sourc
 {
     struct controller *c = x->c;
     const struct map_stream *live = cluster_map_stream(c->map, x->m->account, x->m->stream);
+    sluice_assert(source->stream != NULL);
     const bool is_same = live != NULL && memcmp(live->id, source->stream->id, sizeof live->id) == 0;
     if (!c->store->rounds.loaded) {
         return SLUICE_E_NOT_READY;

@@ -287,6 +287,7 @@ static void write_for(struct world *w, unsigned hot, uint64_t ms)
         }
         run_ms(w, 250);
         for (unsigned i = 0; i < w->first; i++) {
+            CHECK(clients[i] != NULL);
             for (unsigned k = 0; k < clients[i]->n_got; k++) {
                 free(clients[i]->got[k].message);
             }
