@@ -175,7 +175,9 @@ static uint64_t count_added_partitions(const struct map_stream *s, const struct 
     }
     const struct map_partition *p = &s->partitions[e->target];
     const struct map_shard *last = cluster_map_shard(s, p->last_shard);
-    return e->partition_op == PARTITION_OP_WRITE && !p->wanted && (last == NULL || last->closed);
+    bool writes =
+        e->partition_op == PARTITION_OP_WRITE || e->partition_op == PARTITION_OP_WRITE_KEYLESS;
+    return writes && !p->wanted && (last == NULL || last->closed);
 }
 
 /* A step toward a target and a PARTITION_SPLIT were admitted with their request. */
