@@ -303,15 +303,16 @@ def hot_key():
         len(found) == 1,
         f"{found}; the test sent {sent / (time.monotonic() - started):.0f} of 100 records a second",
     )
-    matches(
-        "sluice stream explain names it, too",
-        sluice("stream", "explain", "hot"),
-        f"Partition key 'noisy' accounts for 9[0-9]% of the load on shard {found[0]['shard']}\\.",
-    )
     alone = until(
         120, lambda: [s["ShardId"] for s in open_shards("hot") if len(set(range_of(s))) == 1]
     )
     equal("the other keys get shards without it", len(alone), 1)
+    line = f"Partition key 'noisy' accounts for 100% of the load on shard {int(alone[0][-12:])}."
+    check(
+        "sluice stream explain names the key and its shard",
+        until(30, lambda: line in sluice("stream", "explain", "hot"), pause_s=1),
+        sluice("stream", "explain", "hot"),
+    )
     before, acknowledged = loads["others"].throttled.total(), loads["others"].acknowledged.total()
     check(
         "they are written",
