@@ -2,6 +2,7 @@
 # `sluice dev -- COMMAND`, a short run under faults without root, and the guard of production nodes.
 # tests/kafka/dev_faults.sh tests each fault.
 network=own
+unset TMPDIR # the runner's directory is closed to other users
 . "$(dirname "${BASH_SOURCE[0]}")/dev.bash"
 
 # Copies are accessible to another user. Without the worker, the starts are faster.
