@@ -19,6 +19,7 @@ enum {
         700, /* a head unanswered for so long makes us ask who leads: nodes notice a silent leader after 800 */
     LAST_ANSWER_MS =
         1000, /* how long a late batch's last attempt is waited for: a sure outcome is worth more */
+    LONG_TRANSFER_MS = 3000, /* interval of leader lookups while a batch is still being sent */
     WINDOW_MIN = 1 << 20,
     CREDITED_ATTEMPTS = 3,
     GAPS_MAX = 3, /* a head that is told "gap" so often has lost its predecessors there */
@@ -545,7 +546,9 @@ void queue_check(struct queue *q, uint64_t now)
         q->target = (struct target){.hint = leader};
         q->probing = true;
         queue_pump(q);
-    } else if (now - b->request.progress_ns >= (uint64_t)SLOW_MS * 1000000u) {
+    } else if (now - b->request.progress_ns >= (uint64_t)SLOW_MS * 1000000u ||
+               now >= max_u64(b->request.started_ns, p->stream->refreshed_ns) +
+                          (uint64_t)LONG_TRANSFER_MS * 1000000u) {
         stream_refresh(p->stream);
     }
 }
