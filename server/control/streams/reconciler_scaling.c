@@ -17,6 +17,7 @@
 
 enum {
     DAY_MS = 86400000,
+    PROVISIONED_SAMPLE_MS = 4000,
     CLOSED_MAX = 2000, /* merges stop once a stream has this many closed shards */
     /* merges stop once the cluster has this percentage of its maximum number of shards */
     CLUSTER_CLOSED_PERCENT = 75
@@ -149,6 +150,14 @@ static void measure_demand(struct controller *c, const struct scaling_input *in)
     }
 }
 
+/* A provisioned stream needs only the average of each minute, for which fewer samples suffice. */
+static bool is_sample_due(struct controller *c, const struct map_stream *s)
+{
+    const struct stream_events *x = s->on_demand ? NULL : stream_events(&c->rec.events, s);
+    return x == NULL || (controller_now(c) - x->meter.minute_ms) * scale_of(c) >=
+                            (uint64_t)x->meter.samples * PROVISIONED_SAMPLE_MS;
+}
+
 void scaling_reset_meter(struct controller *c, const struct map_stream *s)
 {
     stream_events_get_or_create(&c->rec.events, s)->meter = (struct scaling_meter){0};
@@ -234,7 +243,7 @@ static void scale_stream(struct controller *c, struct scaling_input *in)
 void reconcile_scaling(struct controller *c, const struct map_stream *s)
 {
     if (!c->rec.scaling_due || s->status == STREAM_DELETING || s->n_open == 0 ||
-        c->map->level < FEATURE_LEVEL_SCALING) {
+        c->map->level < FEATURE_LEVEL_SCALING || !is_sample_due(c, s)) {
         return;
     }
     struct scaling_input in;
