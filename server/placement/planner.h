@@ -44,6 +44,7 @@ struct planner_node {
     bool failing; /* it has not been fit for so long that copies to it should be given up */
     bool full;    /* it refuses records */
     bool leads;   /* it is fit, and may lead shards */
+    bool slow;    /* its network cannot keep up, so balancing gives it no further replicas */
     bool settled; /* it has been up long enough to be trusted with the replicas that it has */
     /* It is connected, but has yet to report to a new controller. It can take new shards. */
     bool expected;

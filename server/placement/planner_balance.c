@@ -194,6 +194,7 @@ bool planner_balance_replica(const struct planner_cluster *p, struct planner_mov
         .p = p, .sets = planner_classify_nodes(p), .scale = planner_get_scale(p)};
     for (unsigned i = 0; i < p->n_nodes; i++) {
         x.levels[i] = planner_get_level(p, &x.scale, i);
+        x.sets.takers &= p->nodes[i].slow ? ~planner_bit(i) : UINT64_MAX;
     }
     x.ideal = find_ideal_target(&x, x.sets.takers);
     for (unsigned zone = 0; zone < NODES_MAX; zone++) {

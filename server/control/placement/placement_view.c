@@ -70,6 +70,7 @@ static struct planner_node describe_node(const struct controller *c, const struc
     if (a != NULL) {
         describe_disk(c, a, &out);
         out.leads = out.fit && !out.full && !unfit_to_lead(c, n->id);
+        out.slow = (verdicts_faults(c, n->id) & CONDITION(SLOW_NETWORK)) != 0;
         out.settled = out.up && !node_is_unstable(c, a) &&
                       now >= a->up_since_ms + balance_interval_ms(c, REPLICAS_STABLE_MS);
     }

@@ -12,6 +12,7 @@
 #include <string.h>
 
 #include "raft/links.h"
+#include "server/control/health/node_verdicts.h"
 #include "server/state/reshard_plan.h"
 
 enum { PATIENCE_MS = 10000, DEAD_MS = 5000, IMPATIENCE_MS = 1000, BEGINS_MAX = 16 };
@@ -47,19 +48,21 @@ static bool led(const struct controller *c, const struct map_stream *s, const ui
 }
 
 /* A node that is down gets time to return, since the parents accept records meanwhile. A wanted
- * Kafka partition accepts none until the stream's reshards have finished. */
+ * Kafka partition accepts none until the stream's reshards have finished. A node with a slow
+ * network counts as down, because it may receive the map much later than the others. */
 static bool may_go_without(struct controller *c, const struct map_stream *s,
                            const struct map_reshard *x, uint32_t node)
 {
     bool stalled = node_reports(c, node) && !node_up(c, node);
+    bool slow = (verdicts_faults(c, node) & CONDITION(SLOW_NETWORK)) != 0;
     bool disconnected =
-        stalled || (node != c->self && !links_peer_up(groups_links(c->o.groups), node));
+        slow || stalled || (node != c->self && !links_peer_up(groups_links(c->o.groups), node));
     for (unsigned i = 0; i < s->n_partitions && disconnected; i++) {
         if (s->partitions[i].wanted) {
             return true;
         }
     }
-    return !node_up(c, node) && out_of_patience(c, x, DEAD_MS);
+    return (slow || !node_up(c, node)) && out_of_patience(c, x, DEAD_MS);
 }
 
 /* Each member of the children has taken an entry, so its log is there. A child whose members did not all begin has less left to lose than its parent had: one disk, and

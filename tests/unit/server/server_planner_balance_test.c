@@ -168,6 +168,9 @@ static void a_new_node_gets_its_share_of_each_stream(void **state)
     }
     assert_int_equal(settle(m, planner_balance_replica), 0); /* every node holds every shard */
     add_nodes(m, "-");
+    m->p.nodes[3].slow = true;
+    assert_int_equal(settle(m, planner_balance_replica), 0);
+    m->p.nodes[3].slow = false;
     assert_in_range(settle(m, planner_balance_replica), 10, 12);
     unsigned of_first = 0;
     for (unsigned i = 0; i < 8; i++) {

@@ -147,6 +147,24 @@ STORY(a_slow_port_neither_leads_nor_holds_back_puts)
     CHECK(findings(w) == 0 && count_led(w, slow) == 1);
 }
 
+STORY(a_split_does_not_wait_for_a_slow_port)
+{
+    start(w, STREAMS);
+    create_stream(w, 0, "split", 3);
+    uint8_t id[sizeof w->stream_id];
+    memcpy(id, w->stream_id, sizeof id);
+    unsigned leads = controller_node(w);
+    sim_host_set_port_rate(w->nodes[(leads + 1) % 3].host, STREAM_RATE / 2);
+    write_for(w, 25);
+    CHECK((findings(w) & health_bit(HEALTH_SLOW_NETWORK)) != 0);
+    Sluice__StreamReshard split = SLUICE__STREAM_RESHARD__INIT;
+    split.kind = SLUICE__STREAM_RESHARD__KIND__SPLIT;
+    split.name = (char *)"split";
+    client_send(dial(w, leads), FRAME_STREAM_RESHARD, &split, NULL, 0);
+    write_for(w, 7);
+    CHECK(cluster_map_stream_by_id(w->nodes[leads].node->map, id)->n_open == 2);
+}
+
 STORY(a_port_that_suffices_only_for_following_does_not_flap)
 {
     start(w, 1);
@@ -310,6 +328,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_slow_port_neither_leads_nor_holds_back_puts),
+        cmocka_unit_test(a_split_does_not_wait_for_a_slow_port),
         cmocka_unit_test(a_port_that_suffices_only_for_following_does_not_flap),
         cmocka_unit_test(nothing_moves_when_all_ports_are_slow),
         cmocka_unit_test(a_shard_that_fills_any_port_stops_moving),
