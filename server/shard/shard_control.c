@@ -11,6 +11,7 @@
 #include "server/shard/shard_compacted.h"
 #include "server/shard/shard_trim.h"
 #include "server/state/map_compaction.h"
+#include "server/state/map_partitions.h"
 #include "server/state/shard_origin.h"
 #include "server/tiering/shard/shard_copy.h"
 #include "server/tiering/shard/tier_cut.h"
@@ -170,6 +171,8 @@ static bool may_open(const struct shard *s, const struct map_shard *m, uint64_t 
     return true;
 }
 
+static void trim_expired(struct shard *s);
+
 void shard_control_step(struct shard *s)
 {
     if (s->control_busy || !s->ready || s->phase != SHARD_RUNNING || s->lane->map == NULL) {
@@ -195,6 +198,9 @@ void shard_control_step(struct shard *s)
         if (m == NULL || stream == NULL || stream->settings.version <= s->state.settings.version) {
             if ((s->fences_due && shard_fence_forget(s, &e)) || tier_next_entry(s, &e)) {
                 propose(s, &e);
+            } else if (m != NULL && m->superseded && s->state.first < s->state.next &&
+                       shard_oversize_to(s, m) > 0) {
+                trim_expired(s); /* before the later shard's next retention step */
             }
             return;
         }
@@ -266,6 +272,11 @@ static void look_whether_expired(struct shard *s, const struct map_shard *m, uin
          map_stream_copy(s->lane->map, m->stream) != NULL)) {
         expired = false; /* an ancestor with a longer delay or compacted records must go first */
     }
+    if (expired && m->ended_offset > 0 && m->stream->settings.cleanup != CLEANUP_COMPACT &&
+        s->state.settings.retention_hours == RETENTION_FOREVER_HOURS) {
+        /* Without this shard, consumers of earlier ones would skip its offsets silently. */
+        expired = map_shard_earlier(m) == NULL;
+    }
     expired = expired && shard_compacted_is_empty(s);
     if (expired != s->expired) {
         s->expired = expired;
@@ -286,6 +297,10 @@ static void trim_expired(struct shard *s)
     if (s->oversize != (oversize_to > 0)) {
         s->oversize = oversize_to > 0;
         lane_status_changed(s->lane);
+    }
+    const struct map_shard *earlier = oversize_to > 0 ? map_shard_earlier(m) : NULL;
+    if (earlier != NULL && !earlier->superseded) {
+        oversize_to = 0; /* the report makes the controller delete the older records first */
     }
     if (now_ms != 0) {
         look_whether_expired(s, m, now_ms);

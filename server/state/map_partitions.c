@@ -94,6 +94,18 @@ const struct map_shard *map_shard_predecessor(const struct map_shard *shard)
                                             : NULL;
 }
 
+const struct map_shard *map_shard_earlier(const struct map_shard *shard)
+{
+    const struct map_shard *earlier = map_shard_predecessor(shard);
+    if (earlier == NULL && map_shard_has_predecessor(shard)) {
+        const struct map_partition *p = &shard->stream->partitions[shard->partition];
+        for (unsigned i = 0; i < p->n_shards && p->shards[i] != shard; i++) {
+            earlier = p->shards[i];
+        }
+    }
+    return earlier;
+}
+
 /* A shard's number is higher than its predecessor's, so the stream's order is the chains' order. */
 void map_partitions_index(struct map_stream *s)
 {

@@ -39,6 +39,8 @@ bool map_shard_has_predecessor(const struct map_shard *shard);
 /* Returns the partition's previous shard, which need not be a parent. Returns NULL if there was
  * none, or if it has expired. It has ended when the shard's parents have. */
 const struct map_shard *map_shard_predecessor(const struct map_shard *shard);
+/* Returns the nearest earlier shard of the partition that still exists, or NULL. */
+const struct map_shard *map_shard_earlier(const struct map_shard *shard);
 
 /* Builds the partitions' lists of shards, for cluster_map_finish(). */
 void map_partitions_index(struct map_stream *s);

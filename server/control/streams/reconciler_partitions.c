@@ -58,7 +58,7 @@ static void split_widest_shards(struct controller *c, const struct map_stream *s
 static void supersede_earlier_shards(struct controller *c, const struct map_stream *s)
 {
     for (unsigned i = 0; i < s->n_shards; i++) {
-        const struct map_shard *previous = map_shard_predecessor(&s->shards[i]);
+        const struct map_shard *previous = map_shard_earlier(&s->shards[i]);
         const struct actual_group *a = actual_group(c, s->shards[i].group);
         if (previous != NULL && previous->ended && !previous->superseded && group_led(c, a) &&
             a->oversize) {

@@ -126,6 +126,77 @@ STORY(a_size_limit_applies_to_the_whole_partition)
     CHECK(first_offset(w) == end_offset());
 }
 
+static uint64_t first_offset_in(struct world *w, uint32_t shard)
+{
+    w->group = cluster_map_shard(current_stream(w), shard)->group;
+    return first_offset(w);
+}
+
+static void put_large_batch(struct world *w, uint32_t shard)
+{
+    const struct map_shard *m = cluster_map_shard(current_stream(w), shard);
+    const struct extended_put put = {.shard = shard, .bytes = 10000, .hash = m->first};
+    w->group = m->group;
+    CHECK(put_extended(w, &put).code == 0);
+}
+
+STORY(a_size_limit_deletes_the_earlier_shard_first)
+{
+    open_stream(w);
+    put_batches(w, 1, 0);
+    reshard(w, 0, NO_SHARD);
+    put_large_batch(w, 1);
+    put_large_batch(w, 1);
+    update_topic(w, 0, 5000, 0);
+    for (unsigned i = 0; first_offset_in(w, 1) == 0; i++) {
+        CHECK(i < 2000);
+        run_ms(w, 10);
+    }
+    CHECK(first_offset_in(w, 0) == RECORDS);
+}
+
+/* Without shard 7, a consumer would take its offsets for a gap, and get no error. */
+STORY(a_trimmed_shard_stays_as_long_as_an_earlier_one_of_its_partition)
+{
+    w->tune = run_hours_as_seconds;
+    open_stream(w);
+    update_topic(w, -1, 0, 0);
+    reshard(w, 0, NO_SHARD);
+    reshard(w, 1, NO_SHARD);
+    put_large_batch(w, 4);
+    reshard(w, 3, 4);
+    reshard(w, 2, NO_SHARD); /* its child 7 continues the idle partition of shard 4 */
+    CHECK(cluster_map_shard(current_stream(w), 7)->predecessor == 4);
+    put_large_batch(w, 7);
+    CHECK(trim_shard(w, await_leader(w, NO_NODE), 7, RECORDS) == 0);
+    reshard(w, 7, NO_SHARD);
+    run_ms(w, 60000);
+    CHECK(cluster_map_shard(current_stream(w), 2) == NULL);
+    CHECK(cluster_map_shard(current_stream(w), 7) != NULL && first_offset_in(w, 4) == 0);
+    CHECK(trim_shard(w, await_leader(w, NO_NODE), 4, RECORDS) == 0);
+    run_ms(w, 30000);
+    CHECK(cluster_map_shard(current_stream(w), 7) == NULL);
+}
+
+STORY(a_size_limit_reaches_past_a_removed_shard)
+{
+    w->tune = run_hours_as_seconds;
+    open_stream(w);
+    update_topic(w, -1, 5000, 0);
+    reshard(w, 0, NO_SHARD);
+    reshard(w, 1, NO_SHARD);
+    put_large_batch(w, 4);
+    reshard(w, 3, 4);
+    reshard(w, 2, NO_SHARD);
+    reshard(w, 7, NO_SHARD);
+    run_ms(w, 60000);
+    CHECK(cluster_map_shard(current_stream(w), 7) == NULL && first_offset_in(w, 4) == 0);
+    put_large_batch(w, 8);
+    put_large_batch(w, 8);
+    run_ms(w, 30000);
+    CHECK(first_offset_in(w, 8) == RECORDS && cluster_map_shard(current_stream(w), 4) == NULL);
+}
+
 STORY(a_size_limit_and_a_trim_reach_into_the_store)
 {
     tier_open(w);
@@ -171,6 +242,9 @@ int main(void)
         cmocka_unit_test(an_empty_shard_stays_as_long_as_its_parent),
         cmocka_unit_test(an_empty_shard_stays_as_long_as_the_one_it_was_merged_with),
         cmocka_unit_test(a_size_limit_applies_to_the_whole_partition),
+        cmocka_unit_test(a_size_limit_deletes_the_earlier_shard_first),
+        cmocka_unit_test(a_trimmed_shard_stays_as_long_as_an_earlier_one_of_its_partition),
+        cmocka_unit_test(a_size_limit_reaches_past_a_removed_shard),
         cmocka_unit_test(a_size_limit_and_a_trim_reach_into_the_store),
         cmocka_unit_test(a_trim_needs_a_quorum_and_survives_a_power_loss),
     };
