@@ -43,4 +43,16 @@ check "a shard counts its own" [ "$(deleted --shard 0 --all)" = 2 ]
 check "and keeps those of the next" until_ok 20 has_values "6 7"
 check "an offset counts no absent record" [ "$(deleted --shard 1 --offset 2)" = 1 ]
 check "and keeps the rest" until_ok 20 has_values 7
+
+run stream create log
+run put log <(echo 1)
+run shard split log 0 --at 340282366920938463463374607431768211454
+run put log --key k <(seq 2 4)
+check "nor can a later shard without compaction" exits 1 "$sluice" stream trim log --shard 1 --all
+check "the error names the earlier one" says "shard 0 has older records"
+run stream trim log --shard 1 --offset 1 --force
+check "only the forced trim deletes" [ "$("$sluice" get log | paste -sd' ')" = "1 3 4" ]
+run stream trim log --shard 0 --all
+run stream trim log --shard 1 --offset 2
+check "trims in order need no option" [ "$("$sluice" get log)" = 4 ]
 kafka_check_nodes

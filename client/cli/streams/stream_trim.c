@@ -140,6 +140,34 @@ static int check_compacted(struct cli *c, const Sluice__StreamInfo *s, const str
     return status;
 }
 
+/* A Kafka partition starts after its last deleted record, which hides those of earlier shards. */
+static int check_earlier_shards(struct cli *c, const Sluice__StreamInfo *s, size_t index)
+{
+    const Sluice__ShardInfo *trimmed = s->shards[index];
+    int status = CLI_DONE;
+    for (size_t i = 0; i < index && s->partitions > 0 && status == CLI_DONE; i++) {
+        const Sluice__ShardInfo *earlier = s->shards[i];
+        if (earlier->partition != trimmed->partition) {
+            continue;
+        }
+        Sluice__Position m = SLUICE__POSITION__INIT;
+        m.stream_id = s->id;
+        m.shard = earlier->shard;
+        m.kind = SLUICE__POSITION__KIND__LATEST;
+        const struct sluice_call_options call = {.stream = c->words[0], .shard = m.shard};
+        Sluice__PositionReply *range = NULL;
+        status = cli_request(c, FRAME_POSITION, &m.base, &call, &range);
+        if (status == CLI_DONE && range->first_offset < range->end_offset + range->unstable) {
+            status = cli_error("cannot trim only shard %u: shard %u has older records of the same "
+                               "partition, which Kafka consumers would then skip. Trim that shard "
+                               "first, or add --force",
+                               trimmed->shard, earlier->shard);
+        }
+        cli_free(range);
+    }
+    return status;
+}
+
 static int trim_shard(struct cli *c, const Sluice__StreamInfo *s, const struct shard_trim *t,
                       json_t *results)
 {
@@ -282,6 +310,10 @@ static int trim_stream(struct cli *c)
             struct shard_trim *t = &trims[n++];
             status = resolve_shard(c, &o.to, t);
             status = status == CLI_DONE ? check_compacted(c, s, &o, t) : status;
+            if (status == CLI_DONE && o.shard != ALL_SHARDS && count_deleted(t) > 0 &&
+                !stream_is_compacted(s) && !cli_flag(c, "force")) {
+                status = check_earlier_shards(c, s, i);
+            }
         }
     }
     if (status == CLI_DONE) {
@@ -307,5 +339,6 @@ const struct cli_command cli_stream_trim = {
      {"all", NULL, "delete all records"},
      {"compacted", NULL, "with --all: change --cleanup compact to compact,delete during the trim"},
      {"shard", "N", "trim only this shard"},
+     {"force", NULL, "do not ask, and trim --shard even if its partition has older records"},
      CLI_YES_OPTION},
     trim_stream};
