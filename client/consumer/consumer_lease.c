@@ -370,8 +370,11 @@ static void on_position(const struct sluice_result *r, void *user)
     }
     /* Start before the trim horizon if records have expired there, so that they are counted. */
     bool expired = l->start_known && at->offset == at->first_offset && l->start_offset < at->offset;
-    l->next.offset = expired ? l->start_offset : at->offset;
-    l->previous_ms = at->previous_ms;
+    /* The start also precedes its time if a transaction was open then. */
+    bool was_undecided = l->start_known && !expired && l->start.kind == SLUICE_AT_TIME &&
+                         l->start_offset < at->offset;
+    l->next.offset = expired || was_undecided ? l->start_offset : at->offset;
+    l->previous_ms = was_undecided ? 0 : at->previous_ms;
     l->done.position = l->saved.position = l->next;
     if (l->start.kind != SLUICE_TRIM_HORIZON) {
         /* Save the start before processing anything, so that the next holder does not start at a

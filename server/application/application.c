@@ -15,6 +15,7 @@
 #include "server/application/application_impl.h"
 #include "server/application/lease_expiry.h"
 #include "server/application/lease_skip.h"
+#include "server/application/lease_undecided.h"
 #include "server/state/controller_entry.h"
 #include "server/tiering/store/lane_store.h"
 
@@ -159,6 +160,9 @@ static bool refresh_leases(struct application *a)
     if (a->leases == NULL && !load_leases(a, own->account)) {
         return false;
     }
+    uint64_t wall_ms = env_wall_ms(s->lane->env);
+    a->leases->decided_before_ms =
+        wall_ms - min_u64(wall_ms, s->lane->settings.kafka_transaction_max_ms);
     if (a->leases->map != map) {
         a->leases->map_ms = env_now_ms(s->lane->env);
         a->leases->keep_deleted_ms = lane_store_keep_deleted_ms(s->lane);
@@ -232,7 +236,9 @@ static void apply_batch(struct application *a)
     a->flush = false;
     if (a->leases->map->level >= FEATURE_LEVEL_DELEGATION &&
         now_ms >= a->full_ms + FULL_BACKOFF_MS) {
-        leases_record_offsets(a->leases, BATCH_CHANGES_MAX - APPLICATION_CHECKPOINTS_MAX);
+        unsigned limit = BATCH_CHANGES_MAX - APPLICATION_CHECKPOINTS_MAX;
+        leases_record_undecided(a->leases, limit);
+        leases_record_offsets(a->leases, limit - (unsigned)min_u64(limit, a->leases->n_changed));
     }
     while (!STAILQ_EMPTY(&a->waiting) && n < BATCH_REQUESTS_MAX &&
            a->leases->n_changed + APPLICATION_CHECKPOINTS_MAX <= BATCH_CHANGES_MAX) {
@@ -313,6 +319,13 @@ static void on_batch_written(struct items_proposal *p, int status)
 {
     struct application *a = container_of(p, struct application, proposal);
     finish_batch(a, status);
+    if (a->leases != NULL && a->leases->run != a->queried_run) {
+        a->queried_run = a->leases->run;
+        if (leases_may_start_undecided(a->leases)) {
+            a->lag_next = 0; /* a round in progress starts again */
+            application_lag_start(a);
+        }
+    }
     process_queue(a);
 }
 

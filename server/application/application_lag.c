@@ -9,6 +9,7 @@
 #include "proto/base.h"
 #include "server/application/application_impl.h"
 #include "server/application/lease_expiry.h"
+#include "server/application/lease_undecided.h"
 #include "server/front/front.h"
 #include "server/shard/shard_compacted.h"
 
@@ -45,7 +46,11 @@ static void on_query_done(struct lane *l, void *arg)
             lease->records_behind = q->records;
             lease->millis_behind = q->millis;
         }
-        if (lease != NULL && q->known && !q->provisional && q->run == a->leases->run) {
+        bool is_current = lease != NULL && q->known && q->run == a->leases->run;
+        if (is_current && q->kind == SLUICE__POSITION__KIND__AT_TIME) {
+            lease_set_undecided(a->leases, lease, q->provisional, q->readable_offset);
+        }
+        if (is_current && !q->provisional) {
             lease_set_readable_offset(a->leases, lease, q->readable_offset, shard_time(s));
         }
         a->lag_pending--;
@@ -124,6 +129,7 @@ static void on_position_reply(const struct front_shard_result *r, void *arg)
     on_query_done(q->from, q);
 }
 
+/* Node 0 stands for the shard's leader. */
 static void query_node(struct lag_query *q, uint32_t node)
 {
     Sluice__Position m = SLUICE__POSITION__INIT;
@@ -135,7 +141,8 @@ static void query_node(struct lag_query *q, uint32_t node)
     m.accepts = BATCH_ACCEPTS_SPARSE;
     const struct front_shard_request request = {.kind = FRAME_POSITION,
                                                 .message = &m.base,
-                                                .route = FRONT_ROUTE_NODE,
+                                                .route = node != 0 ? FRONT_ROUTE_NODE
+                                                                   : FRONT_ROUTE_LEADER,
                                                 .node = node,
                                                 .timeout_ms = REPLY_TIMEOUT_MS};
     const struct node_shared *n = q->from->node;
@@ -153,14 +160,16 @@ static void start_query(struct application *a, const struct application_lease *l
     const struct leases *t = a->leases;
     struct lane *lane = a->shard->lane;
     struct lag_query *q = xcalloc(1, sizeof *q);
-    bool started = l->run == t->run && l->started;
+    uint64_t offset;
+    bool started =
+        lease_next_offset(t, l, &offset) && (t->from_time || (l->run == t->run && l->started));
     *q = (struct lag_query){.from = lane,
                             .application = a->shard->group_id,
                             .round = a->lag_round,
                             .run = t->run,
                             .shard = l->shard,
                             .group = l->in_map->group,
-                            .offset = l->offset,
+                            .offset = offset,
                             .time_ms = t->start_ms,
                             .kind = started        ? SLUICE__POSITION__KIND__AT_OFFSET
                                     : t->from_time ? SLUICE__POSITION__KIND__AT_TIME
@@ -168,7 +177,9 @@ static void start_query(struct application *a, const struct application_lease *l
     memcpy(q->stream_id, l->stream_id, sizeof q->stream_id);
     a->lag_pending++;
     const struct route *route = routes_group(&lane->routes, q->group);
-    if (route != NULL) {
+    if (q->kind == SLUICE__POSITION__KIND__AT_TIME && !lane->closing) {
+        query_node(q, 0); /* the result becomes the start, and a follower's could be too early */
+    } else if (route != NULL) {
         lane_run(lane->node->lanes[route->lane], query_local_replica, q);
     } else if (lane->closing) {
         lane_run(lane, on_query_done, q);
@@ -183,7 +194,7 @@ static void continue_round(struct application *a)
     for (; t != NULL && a->lag_next < t->n && a->lag_pending < QUERIES_IN_FLIGHT_MAX;
          a->lag_next++) {
         struct application_lease *l = &t->v[a->lag_next];
-        if (l->in_map != NULL && lease_done(t, l)) {
+        if (l->in_map != NULL && lease_done(t, l) && !lease_needs_undecided_check(t, l)) {
             l->lag_known = true;
             l->records_behind = l->millis_behind = 0;
         } else if (l->in_map != NULL) {

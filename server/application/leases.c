@@ -235,8 +235,8 @@ void leases_set_map(struct leases *t, struct cluster_map *map)
 
 bool lease_done(const struct leases *t, const struct application_lease *l)
 {
-    bool before_start =
-        t->from_time && l->in_map != NULL && l->in_map->ended && l->in_map->ended_ms < t->start_ms;
+    bool before_start = t->from_time && l->in_map != NULL && l->in_map->ended &&
+                        l->in_map->ended_ms < t->start_ms && l->start_run != t->run;
     return before_start || (l->run == t->run && l->ended);
 }
 

@@ -84,7 +84,8 @@ struct application_lease {
     /* the last lag query succeeded, so records_behind and millis_behind are valid */
     bool lag_known;
     uint64_t records_behind, millis_behind;
-    uint64_t readable_run, readable_offset; /* see lease_set_readable_offset() */
+    uint64_t readable_run, readable_offset;                /* see lease_set_readable_offset() */
+    uint64_t checked_run, undecided_run, undecided_offset; /* see lease_set_undecided() */
 };
 
 struct leases {
@@ -96,6 +97,7 @@ struct leases {
     /* The owner sets these before leases_set_map(). A deleted stream's checkpoints are kept for as
      * long as the backup can restore it. */
     uint64_t map_ms, keep_deleted_ms;
+    uint64_t decided_before_ms; /* set by the owner: earlier transactions have timed out */
     /* The application's own state. `run` is 0 until the first worker syncs; each reset increments
      * it. */
     uint64_t run, version;
@@ -160,7 +162,7 @@ struct application_lease *leases_find(const struct leases *t, const uint8_t stre
 bool lease_waits_for_parent(const struct leases *t, const struct application_lease *l,
                             uint32_t *parent);
 /* Returns true if the shard has been read to its end in the current run, or ended before the start
- * position. */
+ * position without undecided records. */
 bool lease_done(const struct leases *t, const struct application_lease *l);
 /* Returns true if a worker holds the lease or may still believe that it does. */
 bool lease_held(const struct leases *t, const struct application_lease *l, uint64_t now_ms);

@@ -9,6 +9,7 @@
 #include "server/application/lease_expiry.h"
 #include "server/application/lease_plan.h"
 #include "server/application/leases.h"
+#include "server/application/lease_undecided.h"
 #include "server/application/leases_impl.h"
 
 enum {
@@ -268,6 +269,7 @@ struct lease_plan_input {
 
 static void collect_plan_input(struct leases *t, uint64_t now_ms, struct lease_plan_input *d)
 {
+    bool awaits_starts = leases_await_undecided(t);
     t->expires_ms = UINT64_MAX;
     for (unsigned i = 0; i < t->n; i++) {
         struct application_lease *l = &t->v[i];
@@ -277,6 +279,7 @@ static void collect_plan_input(struct leases *t, uint64_t now_ms, struct lease_p
             t->expires_ms = min_u64(t->expires_ms, l->renewed_ms + t->lease_ms);
         }
         if (l->in_map == NULL || lease_done(t, l) || lease_waits_for_parent(t, l, &parent) ||
+            (awaits_starts && l->run != t->run) ||
             (held && (l->run != t->run || !lease_worker_is_alive(t, l->worker, now_ms)))) {
             continue; /* this lease cannot be assigned now */
         }

@@ -1,7 +1,9 @@
 """Sluice's readers while transactions begin and end. ../matrix compares what all readers get."""
 
+import contextlib
 import json
 import os
+import pathlib
 import re
 import subprocess
 import time
@@ -104,6 +106,59 @@ def bounded_reads():
     producer.commit_transaction(TIMEOUT_S)
     for reader in readers:
         equal(f"{reader[0]} continues after the commit", numbers(*reader), [1, 2, 3, 4])
+
+
+@contextlib.contextmanager
+def consuming(application, stream):
+    """Yields a function that returns the numbers that the application has printed."""
+    path = pathlib.Path(os.environ["COMPAT_WORK"], application)
+    command = [SLUICE, "consume", application, stream, "--start", "latest"]
+    with path.open("w") as out, subprocess.Popen(command, stdout=out) as process:
+        try:
+            wait_for("it starts", WAIT_S, lambda: has_instance(application))
+            yield lambda: [json.loads(line)["n"] for line in path.read_text().splitlines()]
+        finally:
+            process.terminate()
+
+
+def has_instance(application):
+    return (
+        application in sluice("app list").stdout
+        and describe(f"app describe {application}")["workers"]
+    )
+
+
+def latest():
+    """Readers start at latest while a transaction is open in a shard and in its grandchild."""
+    create("late")
+    with consuming("stopped", "late"):
+        send(plain, "late", 1)
+    producer = begin("late")
+    send(producer, "late", 2)
+    for shard, sender, n in (0, plain, 3), (1, producer, 4):
+        sluice(f"shard split late {shard}")
+        send(sender, "late", n)
+    time.sleep(1)  # latest is a time, with a margin for the nodes' clocks
+    sluice("app reset stopped --start latest")
+    sluice("stream create late_copy")
+    sluice("query create late --start latest", "INSERT INTO late_copy SELECT n FROM late")
+    wait_for(
+        "the query starts", WAIT_S, lambda: describe("query describe late")["state"] == "running"
+    )
+    with consuming("new", "late") as printed:
+        producer.commit_transaction(TIMEOUT_S)
+        send(plain, "late", 5)
+        wait_for("the last record", WAIT_S, lambda: 5 in printed())
+        equal("a new application gets the hidden records", printed(), [2, 3, 4, 5])
+    with consuming("stopped", "late") as printed:
+        wait_for("the last record", WAIT_S, lambda: 5 in printed())
+        equal("so does one that resumes after the commit", printed(), [2, 3, 4, 5])
+    wait_for("the last row", WAIT_S, lambda: 5 in numbers("get late_copy"))
+    equal("and a query", numbers("get late_copy"), [2, 3, 4, 5])
+    with consuming("later", "late") as printed:
+        send(plain, "late", 6)
+        becomes("decided records are not repeated", printed, [6])
+    sluice("query delete late")
 
 
 def previous_keys():
@@ -259,6 +314,7 @@ def rebuild():
 run(
     "readers",
     bounded_reads,
+    latest,
     previous_keys,
     trims,
     no_row_is_late,
