@@ -2,6 +2,7 @@
  * the shards, or passes them to a program. */
 #include "client/cli/records/consume.h"
 
+#include <errno.h>
 #include <signal.h>
 #include <unistd.h>
 
@@ -25,7 +26,7 @@ int64_t consume_convert_record(const struct sluice_consumer_shard *s,
     return r->subs > 1 ? (int64_t)r->sub : RECORDS_PLAIN;
 }
 
-/* ---- printing, on a single thread ---- */
+/* ---- printing, by one thread at a time ---- */
 
 void consume_abort(struct consume_context *m)
 {
@@ -59,6 +60,17 @@ bool consume_find_base(const struct sluice_consumer_shard *s, struct kafka_base 
     return true;
 }
 
+/* A checkpoint survives a power failure, so a file must have its records by then. Other outputs
+ * cannot be synchronized, which is no error. */
+static bool sync_output(void)
+{
+    if (fdatasync(STDOUT_FILENO) == 0 || errno == EINVAL || errno == EROFS) {
+        return true;
+    }
+    cli_error("cannot write the output: %s", strerror(errno));
+    return false;
+}
+
 static int print_records(struct sluice_consumer_shard *s, const struct sluice_consumer_records *r)
 {
     struct consume_context *m = s->user;
@@ -77,7 +89,7 @@ static int print_records(struct sluice_consumer_shard *s, const struct sluice_co
         records_out_add(&m->out, &one, 0, sub, base);
     }
     strbuf_free(&decoded);
-    if (!records_out_flush(&m->out)) {
+    if (!records_out_flush(&m->out) || !sync_output()) {
         consume_abort(m);
         return 1;
     }
@@ -178,7 +190,9 @@ static int run_consume(struct cli *c)
     records_out_open(&m.out, m.json);
     m.kafka = kafka_offsets_open(c);
     m.decoders = consume_decoders_open(c);
+    m.pipe = c->program == NULL ? consume_pipe_open(&o) : NULL;
     int code = sluice_consumer_run_until(&o, c->program == NULL ? is_output_closed : NULL);
+    consume_pipe_close(m.pipe);
     consume_decoders_close(m.decoders);
     kafka_offsets_close(m.kafka);
     records_out_close(&m.out);

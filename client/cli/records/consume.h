@@ -17,7 +17,13 @@ struct consume_context {
     struct records_out out;
     struct kafka_bases *kafka;         /* NULL without --kafka-offsets */
     struct consume_decoders *decoders; /* NULL without --decode */
+    struct consume_pipe *pipe;         /* NULL unless records are printed to a pipe */
 };
+
+/* consume_pipe.c. If standard output is a pipe, wraps o->process_records so that checkpoints follow
+ * the pipe's reader. Otherwise returns NULL. */
+struct consume_pipe *consume_pipe_open(struct sluice_consumer_options *o);
+void consume_pipe_close(struct consume_pipe *p);
 
 /* consume_decode.c. Returns NULL without --decode. */
 struct consume_decoders *consume_decoders_open(const struct cli *c);

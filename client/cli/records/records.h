@@ -42,6 +42,7 @@ struct records_source {
 struct records_out {
     char *text;
     size_t len;
+    uint64_t written; /* bytes that were flushed */
     bool json, broken, terminal;
     struct record_decoder *decoder; /* may be NULL */
 };

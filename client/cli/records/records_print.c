@@ -30,6 +30,7 @@ static void out_write(struct records_out *o, const char *data, size_t n)
         }
         o->broken = true;
     }
+    o->written += n;
 }
 
 bool records_out_flush(struct records_out *o)
