@@ -52,7 +52,7 @@ const struct topic_setting topic_settings[] = {
     {"max.message.bytes", "message.max.bytes", NULL, "The size limit of a compressed batch.",
      INT_FROM(0)},
     {"min.insync.replicas", "min.insync.replicas", NULL,
-     "Every write waits for a majority of the replicas, whatever this value is.", INT_FROM(1)},
+     "With fewer replicas in sync, acks=all fails. Every write waits for a majority.", INT_FROM(1)},
     {"min.compaction.lag.ms", "log.cleaner.min.compaction.lag.ms", DAY_MS,
      "The age below which records are not compacted.", LONG_FROM(0)},
     {"max.compaction.lag.ms", "log.cleaner.max.compaction.lag.ms", WEEK_MS,

@@ -117,7 +117,7 @@ static bool is_retriable(int16_t error)
 {
     return error == KAFKA_E_NOT_LEADER_OR_FOLLOWER || error == KAFKA_E_REQUEST_TIMED_OUT ||
            error == KAFKA_E_KAFKA_STORAGE_ERROR || error == KAFKA_E_CORRUPT_MESSAGE ||
-           error == KAFKA_E_UNKNOWN_TOPIC_OR_PARTITION;
+           error == KAFKA_E_UNKNOWN_TOPIC_OR_PARTITION || error == KAFKA_E_NOT_ENOUGH_REPLICAS;
 }
 
 bool kafka_producer_is_blocked(const struct kafka_producer *p, const struct kafka_record_batch *b)

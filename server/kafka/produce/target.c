@@ -1,9 +1,16 @@
 /* See target.h. */
 #include "server/kafka/produce/target.h"
 
+#include <stdlib.h>
+
 #include "proto/md5.h"
+#include "server/kafka/brokers.h"
 #include "server/shard/transactions.h"
 #include "server/state/map_timestamps.h"
+#include "server/state/replica_count.h"
+
+/* Earlier releases ignore the setting, so the restarts of their upgrade must not stop producers. */
+enum { FEATURE_LEVEL_MIN_IN_SYNC = 16 };
 
 /* The stored id covers the user, so that nobody can fence another user's producer or take its
  * sequences. Changing this function would make retries across an upgrade duplicates. */
@@ -60,4 +67,28 @@ struct kafka_batch_target kafka_target_for(const struct kafka_call *call,
         t.identity.flags = BATCH_KAFKA_SEQUENCE;
     }
     return t;
+}
+
+bool kafka_target_lacks_replicas(const struct kafka_call *call, const struct map_shard *shard)
+{
+    const struct kafka_produce_request *request = call->request;
+    const struct lane *l = call->lane;
+    const struct map_stream *s = shard->stream;
+    const char *setting = map_stream_config(s, "min.insync.replicas");
+    if (setting == NULL || request->acks >= 0 || l->map->level < FEATURE_LEVEL_MIN_IN_SYNC) {
+        return false;
+    }
+    /* As in Kafka, the replication factor limits the setting. */
+    uint64_t required =
+        min_u64(strtoull(setting, NULL, 10), replica_count_without_spare(s, s->replicas));
+    if (required <= s->replicas / 2 + 1) {
+        return false;
+    }
+    unsigned in_sync = 0;
+    for (const struct map_replica *r = shard->replicas; r < shard->replicas + shard->n_replicas;
+         r++) {
+        in_sync += !r->joining && r == cluster_map_replica(shard, r->node) &&
+                   !kafka_node_is_offline(l, cluster_map_node(l->map, r->node));
+    }
+    return in_sync < required;
 }

@@ -443,6 +443,10 @@ static bool try_write(struct kafka_writer *w, struct kafka_write *write)
     } else if (shard == NULL) {
         refuse_for_now(write, explain_missing_shard(write));
         write->attempt.code = SLUICE_E_NOT_READY;
+    } else if (kafka_target_lacks_replicas(write->call, shard)) {
+        write->refusal = (struct kafka_refusal){
+            .error = KAFKA_E_NOT_ENOUGH_REPLICAS,
+            .message = "fewer replicas are in sync than the topic's min.insync.replicas"};
     } else if (!gate_admit(gate_of(write), &w->waiter, write->call->caller, 1,
                            w->in_flight_bytes)) {
         return false;

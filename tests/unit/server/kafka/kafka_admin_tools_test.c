@@ -56,6 +56,32 @@ STORY(the_replication_factor_changes_in_place)
     CHECK(log_counts_to(c, 10) && replica_count_pending_shards(stream_named(w, "s")) == 0);
 }
 
+STORY(too_few_replicas_in_sync_refuse_a_write)
+{
+    enum { NOT_ENOUGH_REPLICAS = 19, PRODUCER = 7 };
+    struct kafka_client *c = open_topic(w, 3);
+    CHECK(set_setting(c, "min.insync.replicas", "4") == 0); /* it acts as 3 */
+    run_ms(w, 500);
+    CHECK(produce(c, sequenced(numbered(0, 1), PRODUCER, 0))->error_code == 0);
+    node_down(w, 2, SIM_CRASH_KILL);
+    run_ms(w, 5000);
+    CHECK(produce(c, sequenced(numbered(1, 1), PRODUCER, 1))->error_code == NOT_ENOUGH_REPLICAS);
+    node_up(w, 2);
+    run_ms(w, 5000);
+    CHECK(produce(c, sequenced(numbered(2, 1), PRODUCER, 2))->error_code ==
+          KAFKA_E_NOT_LEADER_OR_FOLLOWER);
+    CHECK(produce(c, sequenced(numbered(1, 1), PRODUCER, 1))->error_code == 0);
+    node_down(w, 2, SIM_CRASH_KILL);
+    run_ms(w, 5000);
+    struct test_batch unacknowledged = numbered(2, 1);
+    unacknowledged.no_acks = true;
+    send_batch(c, unacknowledged);
+    run_ms(w, 500);
+    CHECK(set_setting(c, "min.insync.replicas", "2") == 0);
+    run_ms(w, 500);
+    CHECK(produce(c, numbered(3, 1))->error_code == 0 && log_counts_to(c, 4));
+}
+
 STORY(a_reassignment_is_listed_until_a_failed_node_returns)
 {
     struct kafka_client *c = open_unreplicated_topic(w);
@@ -360,6 +386,7 @@ int main(void)
         cmocka_unit_test(a_topic_with_factor_2_survives_each_node),
         cmocka_unit_test(a_spare_replica_needs_the_feature_level),
         cmocka_unit_test(the_replication_factor_changes_in_place),
+        cmocka_unit_test(too_few_replicas_in_sync_refuse_a_write),
         cmocka_unit_test(a_reassignment_is_listed_until_a_failed_node_returns),
         cmocka_unit_test(an_invalid_reassignment_changes_nothing),
         cmocka_unit_test(an_assignment_gives_the_numbers_of_partitions_and_replicas),
