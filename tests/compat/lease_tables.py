@@ -373,6 +373,16 @@ def transaction():
     )
 
 
+def repeated_transaction():
+    create("tokens", "key")
+    row = {"TableName": "tokens", "Key": {"key": {"S": "count"}}}
+    add = {"UpdateExpression": "ADD n :n", "ExpressionAttributeValues": {":n": {"N": "1"}}}
+    for token, count in ("a", "1"), ("a", "1"), ("b", "2"), ("b", "2"):
+        db.transact_write_items(TransactItems=[{"Update": row | add}], ClientRequestToken=token)
+        equal(f"token {token} counts once", db.get_item(**row)["Item"]["n"]["N"], count)
+    db.delete_table(TableName="tokens")
+
+
 def together():
     """Concurrent increments are not lost, and the next read on any node sees each write."""
 
@@ -474,4 +484,14 @@ def rights():
     )
 
 
-run("lease tables", tables, leases, lock, transaction, together, starts, rights)
+run(
+    "lease tables",
+    tables,
+    leases,
+    lock,
+    transaction,
+    together,
+    starts,
+    rights,
+    repeated_transaction,
+)

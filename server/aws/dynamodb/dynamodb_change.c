@@ -9,14 +9,22 @@
  * Each call appends a random marker to the items that it writes. If the outcome of a write is
  * unknown, the items are read again. The marker proves that the write was applied. An unchanged
  * version proves that it was not, and it can no longer be applied once the retry has succeeded. In
- * any other case another client has written since, and the call fails with an unknown outcome. */
+ * any other case another client has written since, and the call fails with an unknown outcome.
+ *
+ * With a ClientRequestToken, the marker is the request's hash plus the time in seconds. A repeated
+ * request thus recognizes its own write on any node, until all of its items are overwritten. */
 #include "server/aws/dynamodb/dynamodb_change.h"
 
+#include <inttypes.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
 #include "proto/base.h"
+#include "proto/md5.h"
 #include "server/shard/items.h"
+
+enum { TOKEN_LIFETIME_S = 600 };
 
 static void read_items(struct dynamodb_request *w);
 
@@ -93,19 +101,20 @@ static bool build_new_item(struct dynamodb_change *x, size_t *bytes, char err[ER
     return key_check_indexes(x->table->definition, x->new_item, x->old, err);
 }
 
-/* What a reread shows about a write whose outcome was unknown. */
+/* What a read shows about earlier attempts of the write. */
 enum outcome { OUTCOME_DONE, OUTCOME_NOT_DONE, OUTCOME_UNKNOWN };
 static enum outcome outcome_of(const struct change_set *set)
 {
     bool same = true;
     for (size_t i = 0; i < set->n; i++) {
         const struct dynamodb_change *x = &set->changes[i];
-        if (x->marked || (set->n == 1 && x->kind == CHANGE_DELETE && x->version == 0)) {
+        if (x->marked ||
+            (set->maybe_written && set->n == 1 && x->kind == CHANGE_DELETE && x->version == 0)) {
             return OUTCOME_DONE;
         }
         same = same && x->version == x->tried;
     }
-    return same ? OUTCOME_NOT_DONE : OUTCOME_UNKNOWN;
+    return same || !set->maybe_written ? OUTCOME_NOT_DONE : OUTCOME_UNKNOWN;
 }
 
 static void evaluate_and_write(struct dynamodb_request *w)
@@ -172,6 +181,17 @@ static bool resolve_keys(struct change_set *set, bool *changed, char err[ERR_MAX
     return true;
 }
 
+static bool has_own_marker(const struct change_set *set, const Sluice__Item *it)
+{
+    char marker[WRITE_MARKER_LEN + 1] = "";
+    if (it->value.len > WRITE_MARKER_LEN) {
+        memcpy(marker, it->value.data + it->value.len - WRITE_MARKER_LEN, WRITE_MARKER_LEN);
+    }
+    int64_t age_s = (int64_t)(strtoull(set->marker, NULL, 16) - strtoull(marker, NULL, 16));
+    int64_t limit_s = set->has_token ? TOKEN_LIFETIME_S : 0;
+    return age_s >= -limit_s && age_s <= limit_s;
+}
+
 /* Decodes the reply of read_items(). Fails the request and returns false if a table is missing. */
 static bool load_items(struct dynamodb_request *w, const Sluice__ItemsReply *reply)
 {
@@ -192,9 +212,7 @@ static bool load_items(struct dynamodb_request *w, const Sluice__ItemsReply *rep
         json_decref(x->old);
         x->old = item_json(it);
         x->version = it->version;
-        x->marked = it->value.len > WRITE_MARKER_LEN &&
-                    memcmp(it->value.data + it->value.len - WRITE_MARKER_LEN, set->marker,
-                           WRITE_MARKER_LEN) == 0;
+        x->marked = has_own_marker(set, it);
     }
     return true;
 }
@@ -220,7 +238,7 @@ static void on_read(struct dynamodb_request *w, const struct sluice_result *r)
     if (reply == NULL || !load_items(w, reply) || !authorize_changes(w)) {
         return;
     }
-    enum outcome before = set->maybe_written ? outcome_of(set) : OUTCOME_NOT_DONE;
+    enum outcome before = outcome_of(set);
     bool keys_changed = false;
     char err[ERR_MAX];
     if (before == OUTCOME_UNKNOWN) {
@@ -278,6 +296,19 @@ void change_set_begin(struct dynamodb_request *w,
     *hex_write(set->marker, random, sizeof random) = '\0';
     set->respond = respond;
     w->cleanup = free_change_set;
+}
+
+void change_set_use_token(struct dynamodb_request *w)
+{
+    struct change_set *set = w->state;
+    char *request = json_dumps(w->input, JSON_COMPACT | JSON_SORT_KEYS);
+    uint8_t hash[16];
+    sluice_assert(request != NULL);
+    md5(request, strlen(request), hash);
+    free(request);
+    snprintf(set->marker, sizeof set->marker, "%016" PRIx64,
+             get_u64(hash) + env_wall_ms(w->c->k->env) / 1000);
+    set->has_token = true;
 }
 
 /* Returns the set's entry for a table, or NULL if the table is in another application. */

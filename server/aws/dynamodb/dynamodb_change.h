@@ -41,12 +41,15 @@ struct change_set {
     /* Responds once the rows are read or written, or if a condition is false. */
     void (*respond)(struct dynamodb_request *w, bool failed);
     bool maybe_written; /* an earlier write attempt may have been applied */
+    bool has_token;
     char marker[WRITE_MARKER_LEN + 1];
 };
 
 /* Gives the request an empty change set. */
 void change_set_begin(struct dynamodb_request *w,
                       void (*respond)(struct dynamodb_request *w, bool failed));
+/* Makes the set succeed without effect if an equal request has recently written its items. */
+void change_set_use_token(struct dynamodb_request *w);
 /* Authorizes a change as `operation`, validates it and adds it. The caller sets kind,
  * table_as_named, input and attributes. Fails the request and returns false on an error. */
 bool change_set_add(struct dynamodb_request *w, const char *operation,

@@ -129,6 +129,9 @@ void table_transaction(struct dynamodb_request *w)
 {
     const json_t *all = json_object_get(w->input, "TransactItems");
     change_set_begin(w, respond_transaction);
+    if (json_string_length(json_object_get(w->input, "ClientRequestToken")) > 0) {
+        change_set_use_token(w);
+    }
     for (size_t i = 0; i < json_array_size(all); i++) {
         json_t *entry = json_array_get(all, i);
         if (!check_entry(w, entry, "Put Update Delete ConditionCheck")) {
