@@ -6,6 +6,7 @@
 #include <strings.h>
 
 #include "client/query/db/duckdb_api.h"
+#include "client/query/plan/name_hint.h"
 #include "client/query/plan/planner.h"
 #include "client/query/db/rows.h"
 #include "proto/base.h"
@@ -292,7 +293,9 @@ json_t *planner_parse(struct planner *p, const char *query, const char *at)
     json_t *statements = json_object_get(tree, "statements");
     json_t *node = json_object_get(json_array_get(statements, 0), "node");
     if (node == NULL || json_array_size(statements) != 1) {
-        const char *message = tree_text(tree, "error_message");
+        char message[ERR_MAX];
+        err_set(message, "%s", tree_text(tree, "error_message"));
+        name_hint_append(query, message);
         size_t position = strtoul(tree_text(tree, "position"), NULL, 10);
         const char *word = at != NULL ? find_keyword_column(p, query, position) : NULL;
         planner_fail(p, at != NULL ? at + position : NULL,

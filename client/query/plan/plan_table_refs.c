@@ -112,8 +112,10 @@ static bool visit_base_table(struct planner_stmt *s, json_t *from)
 {
     const char *name = tree_text(from, "table_name"), *at = stmt_position(s, tree_offset(from));
     if (tree_text(from, "schema_name")[0] != '\0') {
-        return planner_fail(s->planner, at, "streams have no schema: '%s.%s' cannot be read",
-                            tree_text(from, "schema_name"), name);
+        return planner_fail(
+            s->planner, at,
+            "streams have no schema: '%s.%s' cannot be read. A name with a dot needs double quotes",
+            tree_text(from, "schema_name"), name);
     }
     struct table_ref *p = add_table_ref(s, from);
     if (p == NULL || !stmt_find_relation(s, name, at, &p->relation)) {

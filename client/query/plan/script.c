@@ -281,6 +281,10 @@ static bool read_query(const char **p, struct script_statement *out, char err[ER
  * false on error. */
 static bool read_rest(const char **p, struct script_statement *out, char err[ERR_MAX])
 {
+    if ((*p)[0] == '-' && (*p)[1] != '-') {
+        return syntax_error(p, *p, err,
+                            "a name with a hyphen needs double quotes, as in \"web-logs\"");
+    }
     if (!read_columns(p, out, err)) {
         return false;
     }

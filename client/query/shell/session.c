@@ -7,6 +7,7 @@
 #include <strings.h>
 #include <unistd.h>
 
+#include "client/query/plan/name_hint.h"
 #include "client/query/shell/binary_output.h"
 #include "client/query/shell/conditions.h"
 #include "client/query/db/duckdb_api.h"
@@ -15,6 +16,7 @@
 #include "client/query/engine/record_metadata.h"
 #include "client/query/plan/script.h"
 #include "client/query/shell/rewrite.h"
+#include "client/query/shell/show_tables.h"
 #include "client/query/shell/translate.h"
 #include "proto/base.h"
 #include "proto/util/err.h"
@@ -257,6 +259,11 @@ static bool prepared_is_valid(struct sql_session *s)
  * change the meaning of another. A repeated statement keeps its views, as follow.c requires. */
 bool session_prepare(struct sql_session *s, const char *statement, char err[ERR_MAX])
 {
+    if (show_tables_matches(statement)) {
+        free(s->prepared);
+        s->prepared = show_tables_build_query(&s->streams, err);
+        return s->prepared != NULL && resolve_streams(s, s->prepared, err);
+    }
     char *draft = translate_draft(statement);
     unsigned named = metadata_find_names(draft);
     free(draft);
@@ -426,6 +433,7 @@ bool session_run_prepared(struct sql_session *s, const char *statement, FILE *to
         free(swap_threads(s, threads));
     }
     add_error_hints(s, err);
+    name_hint_append(text, err);
     free(threads);
     free(text);
     return ok;

@@ -17,6 +17,7 @@
 #include "client/query/shell/follow.h"
 #include "client/query/shell/queries.h"
 #include "client/query/db/sql.h"
+#include "client/query/shell/show_tables.h"
 #include "proto/base.h"
 #include "proto/utf8.h"
 #include "proto/util/err.h"
@@ -112,31 +113,13 @@ static int run_one(struct shell *s, const char *statement)
 
 static int list_streams(struct shell *s)
 {
-    struct sluice *handle;
-    int code = streams_acquire_connection(&s->session.streams, &handle);
-    if (code != 0) {
-        return print_error(sluice_error_text(code));
+    char err[ERR_MAX], *names = show_tables_list_streams(&s->session.streams, err);
+    if (names == NULL) {
+        return print_error(err);
     }
-    Sluice__StreamList m = SLUICE__STREAM_LIST__INIT;
-    ProtobufCMessage *reply;
-    for (bool more = true; more && code == 0;) {
-        code = sluice_request(handle, FRAME_STREAM_LIST, &m.base, NULL, &reply);
-        if (code != 0) {
-            print_error(sluice_error_text(code));
-            break;
-        }
-        const Sluice__StreamListReply *r = (const Sluice__StreamListReply *)reply;
-        static char after[252];
-        for (size_t i = 0; i < r->n_streams; i++) {
-            fprintf(s->out, "%s\n", r->streams[i]->name);
-            snprintf(after, sizeof after, "%s", r->streams[i]->name);
-        }
-        m.after = after;
-        more = r->more && r->n_streams > 0;
-        protobuf_c_message_free_unpacked(reply, NULL);
-    }
-    streams_release_connection(&s->session.streams, handle);
-    return code == 0 ? 0 : 1;
+    fputs(names, s->out);
+    free(names);
+    return 0;
 }
 
 static int describe_table(struct shell *s, const char *name)
