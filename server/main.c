@@ -64,7 +64,7 @@ static void help(void)
            "  --list-crash-points      list the values of the crash-at setting\n"
            "  --manual TABLE           print a reference table: settings, metrics, alerts, errors, "
            "exits,\n"
-           "                           requests, jobs or aws\n"
+           "                           requests, jobs, aws, pools, actions or audit-log\n"
            "  --salvage URL            do not run the node, but write all it holds to an object "
            "store, for\n"
            "                           'sluice cluster restore'; the data directory is only read\n"

@@ -7,5 +7,7 @@
 /* Returns true if every account can grant this sluice: action on its own resources. Any other one
  * is cluster-wide: only the cluster's own account can grant it. */
 bool action_is_account_scoped(const char *action);
+/* Prints all sluice: actions in Markdown. */
+void action_scope_manual(void);
 
 #endif

@@ -6,6 +6,7 @@
 
 #include "proto/base.h"
 #include "proto/error.h"
+#include "server/access/action_scope.h"
 #include "server/aws/services/services.h"
 #include "server/aws/endpoint/endpoint.h"
 #include "storage/env.h"
@@ -101,6 +102,9 @@ int manual_print(const char *table)
         {"requests", requests_manual},
         {"jobs", requests_manual_jobs},
         {"aws", services_manual},
+        {"pools", pools_manual},
+        {"actions", action_scope_manual},
+        {"audit-log", audit_manual},
     };
     for (size_t i = 0; i < ARRAY_LEN(tables); i++) {
         if (strcmp(tables[i].name, table) == 0) {
@@ -110,7 +114,7 @@ int manual_print(const char *table)
     }
     fprintf(stderr,
             "sluiced: unknown table \"%s\"; use settings, metrics, alerts, errors, exits, "
-            "requests, jobs or aws\n",
+            "requests, jobs, aws, pools, actions or audit-log\n",
             table);
     return 2;
 }
