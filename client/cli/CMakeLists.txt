@@ -22,16 +22,7 @@ if(SLUICE_COMMIT)
 endif()
 
 install(TARGETS sluice RUNTIME DESTINATION ${CMAKE_INSTALL_BINDIR} COMPONENT sluice)
-# The command fills in the options of jobs. A cross-compiled one cannot run, so they are left out.
-if(CMAKE_CROSSCOMPILING)
-    configure_file(sluice.1 sluice.1 COPYONLY)
-else()
-    install(CODE "execute_process(COMMAND \"$<TARGET_FILE:sluice>\" help man
-        INPUT_FILE \"${CMAKE_CURRENT_SOURCE_DIR}/sluice.1\"
-        OUTPUT_FILE \"${CMAKE_CURRENT_BINARY_DIR}/sluice.1\" COMMAND_ERROR_IS_FATAL ANY)"
-        COMPONENT sluice)
-endif()
-install(FILES ${CMAKE_CURRENT_BINARY_DIR}/sluice.1
-    DESTINATION ${CMAKE_INSTALL_MANDIR}/man1 COMPONENT sluice)
+# The generated man page is in the repository, because a cross-compiled command cannot print it.
+install(FILES sluice.1 DESTINATION ${CMAKE_INSTALL_MANDIR}/man1 COMPONENT sluice)
 install(FILES sluice.bash-completion DESTINATION ${CMAKE_INSTALL_DATADIR}/bash-completion/completions RENAME sluice COMPONENT sluice)
 add_dependencies(sluice sluice_archive) # so that `cmake --install` works wherever the command is built: the archive costs no compilation

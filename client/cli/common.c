@@ -1,5 +1,6 @@
 /* What the commands share: the loop, requests, output. */
 #include "client/cli/cli.h"
+#include "client/cli/existing.h"
 #include "client/cli/kafka_terms.h"
 
 #include <stdarg.h>
@@ -243,6 +244,9 @@ static int request(struct cli *c, enum frame_kind kind, const ProtobufCMessage *
         fprintf(stderr, "%s\n", a.message);
         cli_sleep(c, 200);
         ask(c, kind, message, o, &a);
+    }
+    if (cli_accepts_existing(c, a.code, a.message)) {
+        return CLI_EXISTS;
     }
     if (a.code != 0) {
         char what[64];

@@ -31,6 +31,12 @@ const char *cli_option_for_kafka_term(const struct cli *c, const char *option)
         {"--to-earliest", "start", "--start oldest"},
         {"--to-latest", "start", "--start latest"},
         {"--to-datetime", "start", "--start"},
+        {"--max-messages", "limit", "--limit"},
+        /* These are from the AWS CLI and tail(1). */
+        {"--partition-key", "key", "--key"},
+        {"--shard-count", "shards", "--shards"},
+        {"-f", "follow", "--follow"},
+        {"-n", "limit", "--limit"},
     };
     for (size_t i = 0; i < ARRAY_LEN(options); i++) {
         if (strcmp(option, options[i].kafka) == 0 && cli_has(c, options[i].name)) {

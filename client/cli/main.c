@@ -1,5 +1,7 @@
 /* sluice: the command line. Arguments are read here, each noun has a file of its own. */
 #include "client/cli/cli.h"
+#include "client/cli/existing.h"
+#include "client/cli/help.h"
 #include "client/cli/login/login.h"
 #include "client/cli/access/quota.h"
 #include "client/cli/account.h"
@@ -21,6 +23,7 @@
 #include "client/cli/dev/faults.h"
 #include "client/cli/jobs/job_options.h"
 #include "client/cli/jobs/log_group.h"
+#include "client/cli/lookup.h"
 #include "client/cli/streams/app_skip.h"
 #include "client/cli/streams/transaction.h"
 #include "client/cli/undo.h"
@@ -117,8 +120,7 @@ static int command_words(const struct cli_command *k, char **words, int n)
     return used;
 }
 
-/* The command that the first words name; *used is how many. */
-static const struct cli_command *command_find(char **words, int n, int *used)
+const struct cli_command *cli_command_find(char **words, int n, int *used)
 {
     const struct cli_command *longest = NULL;
     *used = 0;
@@ -248,10 +250,11 @@ static const char *perhaps(const struct cli_nearest *n, char text[160])
     return text;
 }
 
-/* For those who name a program to run and forget what stands before it. */
-static const char *before_program(const struct cli_command *k)
+/* Returns the end of the error message for an unexpected argument. */
+static const char *argument_advice(const struct cli_command *k)
 {
-    return strstr(k->words, "[-- ") != NULL ? "; put -- before the command to run" : "";
+    return strstr(k->words, "[-- ") != NULL ? "; put -- before the command to run"
+                                            : cli_command_advice(k);
 }
 
 static int no_option(const struct cli *c, const char *name, size_t len)
@@ -268,7 +271,8 @@ static int no_option(const struct cli *c, const char *name, size_t len)
     if (equivalent != NULL) {
         snprintf(near.name, sizeof near.name, "%s", equivalent);
     }
-    return cli_usage(c, "unknown option '--%.*s'%s", (int)len, name, perhaps(&near, text));
+    return cli_usage(c, "unknown option '--%.*s'%s", (int)len, name,
+                     near.name[0] != '\0' ? perhaps(&near, text) : cli_command_advice(c->command));
 }
 
 static int no_command(const struct cli *c, char **words, int n)
@@ -284,6 +288,10 @@ static int no_command(const struct cli *c, char **words, int n)
     const char *noun = cli_noun_for_kafka_term(words[0]);
     if (noun != NULL) {
         return cli_usage(c, "unknown command '%s'; see 'sluice help %s'", wanted, noun);
+    }
+    const struct cli_command *guess = cli_command_guess(words, n);
+    if (guess != NULL) {
+        cli_command_name(guess, near.name);
     }
     return cli_usage(c, "unknown command '%s'%s", wanted, perhaps(&near, text));
 }
@@ -340,10 +348,15 @@ static int help(char **words, int n)
         cli_help_manual();
         return CLI_DONE;
     }
-    if (cli_job_run_help(words, n)) {
+    if (n == 1 && strcmp(words[0], "man") == 0) {
+        cli_help_man();
         return CLI_DONE;
     }
-    const struct cli_command *k = command_find(words, n, &used);
+    if (n == 1 && strcmp(words[0], "job-options") == 0) {
+        cli_job_print_reference();
+        return CLI_DONE;
+    }
+    const struct cli_command *k = cli_command_find(words, n, &used);
     if (k != NULL) {
         cli_help_command(k, stdout);
         if (k == &cli_dev_command) {
@@ -391,6 +404,10 @@ int main(int argc, char **argv)
     heap_keep_buffers();
     cli_standard_streams();
     cli_job_define_options();
+    if (argc >= 3 && strcmp(argv[1], "help") == 0 && strcmp(argv[2], "complete") == 0) {
+        cli_help_complete(argv + 3, argc - 3);
+        return finish_help(CLI_DONE);
+    }
     char *words[CLI_WORDS_MAX + 3];
     int n_words = 0;
     bool wants_help = false, only_words = false;
@@ -421,23 +438,31 @@ int main(int argc, char **argv)
         } else if (!only_words && strcmp(argv[i], "--version") == 0) {
             return print_version();
         } else if (!only_words && argv[i][0] == '-' && argv[i][1] != '\0') {
+            if (c.command == NULL && n_words > 1 && strcmp(words[0], "help") != 0) {
+                return no_command(&c, words, n_words);
+            }
             if (c.command == NULL) {
                 return cli_usage(&c, "unknown option '%s'", argv[i]);
             }
             if (strncmp(argv[i], "--", 2) != 0) {
-                return cli_usage(&c, "unknown option '%s'%s", argv[i], before_program(c.command));
+                const char *meant = cli_option_for_kafka_term(&c, argv[i]);
+                if (meant != NULL) {
+                    return cli_usage(&c, "unknown option '%s'; did you mean '%s'?", argv[i], meant);
+                }
+                return cli_usage(&c, "unknown option '%s'%s", argv[i], argument_advice(c.command));
             }
             status = take_option(&c, argv, argc, &i);
             if (status != 0) {
                 return status;
             }
         } else if (n_words == (int)ARRAY_LEN(words)) {
-            return cli_usage(&c, "too many arguments: '%s'", argv[i]);
+            return cli_usage(&c, "too many arguments: '%s'%s", argv[i],
+                             cli_command_advice(c.command));
         } else {
             words[n_words++] = argv[i];
             int used;
             if (c.n_given == 0 && strcmp(words[0], "help") != 0) { /* a longer name may follow */
-                c.command = command_find(words, n_words, &used);
+                c.command = cli_command_find(words, n_words, &used);
             }
         }
     }
@@ -464,18 +489,20 @@ int main(int argc, char **argv)
     int skip = command_words(c.command, words, n_words);
     for (int i = skip; i < n_words; i++) {
         if (c.n_words == c.command->words_max) {
-            return cli_usage(&c, "too many arguments: '%s'%s", words[i], before_program(c.command));
+            return cli_usage(&c, "too many arguments: '%s'%s", words[i], argument_advice(c.command));
         }
         c.words[c.n_words++] = words[i];
     }
     if (c.n_words < c.command->words_min) {
-        return cli_usage(&c, "missing argument: expected %s", c.command->words);
+        return cli_usage(&c, "missing argument: expected %s%s", c.command->words,
+                         cli_command_advice(c.command));
     }
     if (cli_check_account(&c) != CLI_DONE) {
         return CLI_USAGE;
     }
     cli_login_apply(&c);
     int status = c.command->run(&c);
+    status = status == CLI_EXISTS ? cli_report_existing(&c) : status;
     cli_close(&c);
     if (fflush(stdout) != 0 && status == CLI_DONE) {
         return report_output_error();

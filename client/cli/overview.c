@@ -1,6 +1,6 @@
 /* overview.c: `sluice --help`, which lists the command groups in two columns of a terminal with 80
  * columns and 24 lines, and the list of one group's commands. */
-#include "client/cli/cli.h"
+#include "client/cli/help.h"
 
 enum { NAME_WIDTH = 12, COLUMN_WIDTH = 40 };
 
@@ -23,14 +23,14 @@ static const struct overview_row left_rows[] = {
     {"stream", "Manage streams"},
     {"shard", "Split and merge shards"},
     {"consumer", "Register push consumers"},
-    {"app", "Manage consumer groups"},
-    {"group", "Manage Kafka's groups"},
+    {"app", "Native consumer groups"},
+    {"group", "Kafka consumer groups"},
     {"transaction", "Manage Kafka transactions"},
     {"put", "Write lines as records"},
-    {"get", "Print records"},
-    {"tail", "Follow pushed records"},
+    {"get", "Print or follow records"},
+    {"tail", "Read as a push consumer"},
     {"produce", "Write from a program"},
-    {"consume", "Read in a consumer group"},
+    {"consume", "Read with checkpoints"},
 };
 
 static const struct overview_row right_rows[] = {
@@ -94,6 +94,7 @@ bool cli_help_group(const char *noun, FILE *to)
         cli_help_line(*k, to);
     }
     if (found) {
+        cli_help_notes(noun, to);
         fprintf(to, "\nRun 'sluice %s COMMAND --help' for a command's options.\n", noun);
     }
     return found;

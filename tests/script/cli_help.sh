@@ -4,9 +4,7 @@
 set -u
 root=$(cd "$(dirname "$0")/../.." && pwd)
 sluice=${1:-${SLUICE_BUILD:-$root/build}/sluice}
-man=$(mktemp)
-trap 'rm -f "$man"' EXIT
-"$sluice" help man <"$root/client/cli/sluice.1" >"$man" # as it is installed
+man=$root/client/cli/sluice.1
 PATH=$(dirname "$sluice"):$PATH # the completion runs the command
 . "$root/tests/script/checks.bash"
 
@@ -34,32 +32,36 @@ groups=$({ cut -c1-40 <<<"$overview"; cut -c41- <<<"$overview"; } | awk '/^  [a-
 [ "$groups" = "$(printf '%s\n' "${commands[@]%% *}" | sort -u)" ] || fail "--help lists the groups: $(xargs <<<"$groups")"
 [ "$("$sluice" --help --all)" = "$("$sluice" help --all)" ] || fail "--help --all is not the complete list"
 
+has_line() { [[ $'\n'$1$'\n' == *$'\n'"$2"$'\n'* ]]; }
+declare -A next_words
 former='trim.horizon|--[a-z-]+ (BYTES|MIB|MS|S|SECONDS) | [0-9]+[kg][^a-z]'
 for command in "${commands[@]}"; do
     [ "${command%% *}" = "${group-}" ] || { group=${command%% *}; listed=$("$sluice" "$group" --help); }
     [[ $command == "$group" || $listed == *"  $command  "* ]] || fail "its group's help lacks '$command'"
     read -r -a names <<<"$command"
     command=${names[*]}
-    grep -q "sluice $command" <<<"$plain" || fail "man page: no 'sluice $command'"
+    [[ $plain == *"sluice $command"* ]] || fail "man page: no 'sluice $command'"
     for ((i = 0; i < ${#names[@]}; i++)); do
-        offers "${names[@]:0:i}" "" | grep -qx -- "${names[i]}" || fail "completion: no '${names[i]}' of '$command'"
+        before="sluice ${names[*]:0:i}"
+        has_line "${next_words[$before]:=$(offers "${names[@]:0:i}" "")}" "${names[i]}" ||
+            fail "completion: no '${names[i]}' of '$command'"
     done
     text=$("$sluice" help $command) || fail "no help for '$command'"
     mapfile -t options < <(sed -n 's/^  \(--[a-z-]*\).*/\1/p' <<<"$text")
     [[ ! $text =~ $former ]] || fail "help of '$command' shows a former spelling: ${BASH_REMATCH[0]}"
     completed=$(offers $command --)
     for option in "${options[@]}"; do
-        grep -q -- "$option" <<<"$plain" || fail "man page: no $option of '$command'"
-        grep -qx -- "$option" <<<"$completed" || fail "completion: no $option of '$command'"
+        [[ $plain == *"$option"* ]] || fail "man page: no $option of '$command'"
+        has_line "$completed" "$option" || fail "completion: no $option of '$command'"
     done
     for option in $completed; do
         case $option in --endpoint|--help|--version) continue ;; esac
-        printf '%s\n' "${options[@]}" | grep -qx -- "$option" || fail "completion offers $option, which '$command' does not know"
+        [[ " ${options[*]} " == *" $option "* ]] || fail "completion offers $option, which '$command' does not know"
     done
 done
 while read -r command; do
     printf '%s\n' "${commands[@]% }" | grep -qx -- "$command" || fail "the man page promises '$command'"
-done < <(sed -n 's/\\-/-/g; s/^\.B sluice \([a-z-]* *[a-z0-9-]* *[a-z0-9-]*\).*/\1/p' "$man" | sed 's/ *$//' | grep -v '^help$')
+done < <(sed -n 's/\\-/-/g; s/^\.SS sluice \([a-z-]* *[a-z0-9-]* *[a-z0-9-]*\).*/\1/p' "$man" | sed 's/ *$//' | grep -v '^help$')
 
 completes() {
     local wanted=$1
@@ -71,6 +73,15 @@ completes opensearch connection create c --kind o
 completes "oldest latest" mapping create m --start ""
 completes "oldest latest" get s --start ""
 completes --all help --a
+completes "data json" --endpoint localhost : 4570 get s --format ""
+completes json get s --format = j
+completes "json text csv" usage -o ""
+completes "total day hour" usage --by ""
+completes "set unset" cluster config ""
+completes "restart rebalance recover" dev fault re
+completes "$root/LICENSE" put --key k s "$root/LICEN"
+completes "" consume a s -- cat --
+completes "" a b c d e f g h i ""
 completes --bisect mapping update m --partial --bi
 
 usage() { "$sluice" "$@" >/dev/null 2>&1; [ $? -eq 2 ] || fail "exit status of 'sluice $*' is not 2"; }

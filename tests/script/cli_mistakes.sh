@@ -21,7 +21,29 @@ rejected 2 "not '5s'$" stream create s --retention 5s
 rejected 1 "not a URL" --endpoint "http://$SLUICE_ENDPOINTS" stream list
 rejected 1 "Remove the whitespace" --endpoint "$SLUICE_ENDPOINTS, $SLUICE_ENDPOINTS" stream list
 rejected 1 "in brackets" --endpoint ::1 stream list
+rejected 2 "requires --mode on-demand" stream create s --max-shards 8
+rejected 2 "must be at least --warm" stream create s --mode on-demand --warm 9 --max-shards 8
 
+# ---- the wrong command ----
+rejected 2 "sluice get orders --follow --start latest" tail orders
+rejected 2 "sluice get STREAM --follow" tail -f orders
+rejected 2 "sluice get STREAM --follow" consume orders
+rejected 1 "| sluice put STREAM" put orders hello
+rejected 2 "| sluice put STREAM" put orders hello world
+rejected 2 "| sluice put STREAM" put orders --data hello
+rejected 2 "| sluice put STREAM" produce orders hello
+rejected 2 "Quote the statement" sql SHOW TABLES
+rejected 2 "did you mean '--limit'" get orders -n 5
+rejected 2 "did you mean 'stream create'" create stream orders --shards 2
+rejected 2 "did you mean 'stream list'" ls
+rejected 2 "did you mean 'user list'" list users
+rejected 2 "did you mean 'stream delete'" stream rm orders
+rejected 2 "did you mean 'consumer register'" consumer create orders audit
+rejected 2 "did you mean 'cluster status'" status
+rejected 2 "did you mean 'get'" read orders
+rejected 2 "Use 'sluice group' for" consumer
+
+# ---- paths and addresses ----
 # The invalid port ensures that no cluster starts.
 rejected 2 "did not expand '~' in '~/data'" dev --dir=~/data --port 65536
 rejected 2 "did not expand '~'" stream policy s --set=~/policy.json

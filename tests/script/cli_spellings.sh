@@ -27,7 +27,7 @@ refused() { # MESSAGE ARGUMENT...
     told "sluice ${*:2}" "$1"
 }
 refused "from 1m to 36500d, not '59s'" stream update s --retention 59s
-refused "from 24h to 365d, not '7'" stream update s --retention 7
+refused "from 1m to 36500d, or forever, not '7'" stream update s --retention 7
 refused "from 1MiB to 10MiB, not '2MB'" stream update s --record-max 2MB
 refused "expected a duration" put s --timeout 5MiB
 refused "expected a size from 64MiB" sql --memory 1KiB 'SELECT 1'

@@ -4,6 +4,7 @@
 #include <errno.h>
 #include <stdlib.h>
 
+#include "client/cli/existing.h"
 #include "proto/crypt.h"
 #include "proto/util/err.h"
 
@@ -321,6 +322,9 @@ static int set_alias(struct cli *c, const char *name, const char *key, Sluice__K
 static int alias(struct cli *c)
 {
     bool gone = cli_flag(c, "delete");
+    if (cli_flag(c, "if-not-exists") && (gone || cli_flag(c, "move"))) {
+        return cli_usage(c, "--if-not-exists cannot be combined with --move or --delete");
+    }
     if (gone == (c->n_words == 2) || (gone && cli_flag(c, "move"))) {
         return cli_usage(c,
                          gone ? "--delete takes only the alias, without a key" : "KEY is required");
@@ -332,7 +336,8 @@ static int alias(struct cli *c)
 const struct cli_command cli_key_alias = {
     "key", "alias", "ALIAS [KEY]", 1, 2, "Create, move or delete a key alias.",
     {{"move", NULL, "point an existing alias to this key"},
-     {"delete", NULL, "delete the alias, but not the key"}},
+     {"delete", NULL, "delete the alias, but not the key"},
+     CLI_IF_NOT_EXISTS_OPTION},
     alias};
 
 /* Asked first: a key cannot be taken back at once. False: told on stderr. */
@@ -355,9 +360,38 @@ static bool alias_is_free(struct cli *c, const char *name)
     return code == SLUICE_E_KEY_NOT_FOUND;
 }
 
+/* Prints the key that has this alias. Returns false if none was found. */
+static bool print_existing_key(struct cli *c, const char *name)
+{
+    Sluice__KeyList m = SLUICE__KEY_LIST__INIT;
+    Sluice__KeyListReply *reply;
+    m.key = alias_name(name);
+    bool found =
+        cli_ask(c, FRAME_KEY_LIST, &m.base, NULL, &reply, NULL, 0) == 0 && reply->n_keys > 0;
+    if (found && c->json) {
+        cli_print_json(key_json(reply->keys[0]));
+    } else if (found) {
+        char id[37];
+        cli_uuid(&reply->keys[0]->id, id);
+        fprintf(stderr, "key create: %s already exists, and was not changed\n", m.key);
+        puts(id);
+    }
+    cli_free(reply);
+    free(m.key);
+    return found;
+}
+
 static int create(struct cli *c)
 {
     struct cli_tags tags;
+    if (cli_flag(c, "if-not-exists")) {
+        if (cli_value(c, "alias") == NULL) {
+            return cli_usage(c, "--if-not-exists requires --alias, which identifies the key");
+        }
+        if (cli_open(c) && print_existing_key(c, cli_value(c, "alias"))) {
+            return CLI_DONE;
+        }
+    }
     if (cli_value(c, "alias") != NULL && !(cli_open(c) && alias_is_free(c, cli_value(c, "alias")))) {
         return CLI_FAILED;
     }
@@ -385,6 +419,7 @@ static int create(struct cli *c)
         status = set_alias(c, cli_value(c, "alias"), id, SLUICE__KEY_CHANGE__KIND__ALIAS_CREATE);
         if (status != CLI_DONE) {
             cli_error("key %s was created without its alias", id);
+            status = status == CLI_EXISTS ? cli_error("the alias now has another key") : status;
         }
     } else if (c->json) {
         cli_print_json(key_json(reply->key));
@@ -401,7 +436,8 @@ const struct cli_command cli_key_create = {
     {{"alias", "NAME", "alias for the key: alias/NAME"},
      {"description", "TEXT", "description of the key"},
      {"tags", "KEY=VALUE,...", "tags to set"},
-     {"external", NULL, "create the key without material; add it with 'sluice key import'"}},
+     {"external", NULL, "create the key without material; add it with 'sluice key import'"},
+     {"if-not-exists", NULL, "if --alias already exists, print its key and create none"}},
     create};
 
 /* ---- importing ---- */

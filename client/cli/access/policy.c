@@ -5,7 +5,7 @@
 
 #define TEXT(s) ((char *)(uintptr_t)(s))
 #define KIND(name) SLUICE__ACCESS_CHANGE__KIND__##name
-#define OPTION_ACCOUNT {"account", "ID", "12-digit account ID (default: the cluster's account)"}
+#define OPTION_ACCOUNT {"account", "ID", "12-digit account ID (default: your own account)"}
 
 static char *value(const struct cli *c, const char *option) { return TEXT(cli_value(c, option) != NULL ? cli_value(c, option) : ""); }
 

@@ -4,6 +4,7 @@
 #include <stdlib.h>
 
 #include "client/cli/access/role.h"
+#include "client/cli/existing.h"
 #include "client/common/json_values.h"
 #include "proto/util/str.h"
 #include "proto/util/strbuf.h"
@@ -227,7 +228,7 @@ int provider_format_trust_policy(struct cli *c, char **document)
 const struct cli_command cli_provider_create = {
     "provider", "create", "URL", 1, 1,
     "Register an OpenID Connect provider. URL must be exactly the issuer of its tokens.",
-    {OPTIONS_PROVIDER}, create_provider};
+    {OPTIONS_PROVIDER, CLI_IF_NOT_EXISTS_OPTION}, create_provider};
 const struct cli_command cli_provider_update = {
     "provider", "update", "URL", 1, 1,
     "Change a provider. --client-id replaces all client ids, and the value none removes another "

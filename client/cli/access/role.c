@@ -4,6 +4,7 @@
 #include <stdlib.h>
 
 #include "client/cli/access/provider.h"
+#include "client/cli/existing.h"
 #include "client/common/json_values.h"
 #include "proto/iam.h"
 #include "proto/jobs/descriptor.h"
@@ -359,7 +360,8 @@ static int assume_role(struct cli *c)
 /* clang-format off */
 const struct cli_command cli_role_create = {
     "role", "create", "NAME", 1, 1, "Create a role. It has no permissions until it has a policy.",
-    {OPTIONS_ROLE, {"path", "PATH", "path in the role's ARN (default: /)"}, OPTION_IAM_ACCOUNT},
+    {OPTIONS_ROLE, {"path", "PATH", "path in the role's ARN (default: /)"}, OPTION_IAM_ACCOUNT,
+     CLI_IF_NOT_EXISTS_OPTION},
     create_role};
 const struct cli_command cli_role_update = {
     "role", "update", "NAME", 1, 1, "Change a role's trust policy, boundary or settings.",

@@ -8,7 +8,7 @@ extern const struct cli_command cli_role_create, cli_role_update, cli_role_list,
     cli_role_delete, cli_role_attach, cli_role_detach, cli_role_policy, cli_role_assume;
 
 /* clang-format off */
-#define OPTION_IAM_ACCOUNT {"account", "ID", "12-digit account ID (default: the cluster's account)"}
+#define OPTION_IAM_ACCOUNT {"account", "ID", "12-digit account ID (default: your own account)"}
 /* clang-format on */
 
 /* Sends a request for the account of --account. An operation on a role gets the command's first

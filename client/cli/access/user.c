@@ -4,6 +4,7 @@
 #include <stdlib.h>
 #include <strings.h>
 
+#include "client/cli/existing.h"
 #include "proto/iam.h"
 #include "proto/subject_name.h"
 
@@ -11,7 +12,7 @@
 
 #define TEXT(s) ((char *)(uintptr_t)(s))
 #define KIND(name) SLUICE__ACCESS_CHANGE__KIND__##name
-#define OPTION_ACCOUNT {"account", "ID", "12-digit account ID (default: the cluster's account)"}
+#define OPTION_ACCOUNT {"account", "ID", "12-digit account ID (default: your own account)"}
 #define OPTION_PROVIDER {"provider", "URL", "NAME is a subject (the claim sub) of this provider"}
 
 static char *account(const struct cli *c) { return TEXT(cli_value(c, "account") != NULL ? cli_value(c, "account") : ""); }
@@ -273,7 +274,7 @@ const struct cli_command cli_user_create = {
     1,
     1,
     "Create a user. A new user has no permissions until you attach a policy.",
-    {OPTION_ACCOUNT},
+    {OPTION_ACCOUNT, CLI_IF_NOT_EXISTS_OPTION},
     create};
 const struct cli_command cli_user_enable = {
     "user", "enable", "NAME", 1, 1, "Enable a disabled user.", {OPTION_PROVIDER, OPTION_ACCOUNT},

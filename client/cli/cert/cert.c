@@ -1,5 +1,6 @@
 /* sluice cert: authorities, certificates of nodes and users, revocation. No cluster is asked: all of it happens in a folder. */
 #include "client/cli/cert/cert.h"
+#include "client/cli/existing.h"
 
 #include <ctype.h>
 #include <sys/resource.h>
@@ -87,6 +88,9 @@ static int create(struct cli *c, struct cert_folder *f, const struct cert_span *
             return CLI_FAILED;
         }
     }
+    if (made == 0 && cli_flag(c, "if-not-exists")) {
+        return CLI_EXISTS;
+    }
     return made > 0 ? CLI_DONE
                     : cli_error("%s already has CAs; use --renew to add new ones", f->path);
 }
@@ -160,6 +164,9 @@ static int rotate(struct cli *c, struct cert_folder *f, bool retire, const struc
 static int authority(struct cli *c)
 {
     bool renew = cli_flag(c, "renew"), retire = cli_flag(c, "retire");
+    if ((renew || retire) && cli_flag(c, "if-not-exists")) {
+        return cli_usage(c, "--if-not-exists cannot be combined with --renew or --retire");
+    }
     if (renew && retire) {
         return cli_usage(
             c, "--renew and --retire are separate steps: reissue all certificates in between");
@@ -200,7 +207,8 @@ const struct cli_command cli_cert_authority = {
      {"renew", NULL, "create new CAs that sign from now on; the old CAs remain trusted"},
      {"retire", NULL, "stop trusting the old CAs"},
      {"force", NULL,
-      "with --retire: proceed even if certificates in DIR are signed by the old CAs"}},
+      "with --retire: proceed even if certificates in DIR are signed by the old CAs"},
+     CLI_IF_NOT_EXISTS_OPTION},
     authority};
 
 /* ---- certificates ---- */
@@ -368,7 +376,11 @@ static int sign(struct cli *c, const struct cert_folder *f, const struct wish *w
     }
     bool has_pem = cert_file_exists(f, pem), has_key = cert_file_exists(f, key_file), if_needed = cli_flag(c, "if-needed");
     int status = CLI_FAILED;
-    if (if_needed && has_pem && has_key && still_good(f, pem, key_file, w, &a, now)) {
+    if (cli_flag(c, "if-not-exists") && (if_needed || cli_flag(c, "force"))) {
+        status = cli_usage(c, "--if-not-exists cannot be combined with --if-needed or --force");
+    } else if (cli_flag(c, "if-not-exists") && has_pem && has_key) {
+        status = CLI_EXISTS;
+    } else if (if_needed && has_pem && has_key && still_good(f, pem, key_file, w, &a, now)) {
         status = CLI_DONE;
     } else if ((has_pem || has_key) && !if_needed && !cli_flag(c, "force")) {
         cli_error("%s/%s already exists: use --force to replace it, or --if-needed to replace it "
@@ -441,7 +453,8 @@ const struct cli_command cli_cert_node = {
      {"force", NULL, "replace an existing certificate"},
      {"if-needed", NULL,
       "replace an existing certificate only if its hosts differ, it is signed by an old CA, it was "
-      "revoked, or less than a third of its validity period remains"}},
+      "revoked, or less than a third of its validity period remains"},
+     CLI_IF_NOT_EXISTS_OPTION},
     node};
 
 static int user(struct cli *c)
@@ -476,7 +489,8 @@ const struct cli_command cli_cert_user = {
      {"force", NULL, "replace an existing certificate"},
      {"if-needed", NULL,
       "replace an existing certificate only if its account differs, it is signed by an old CA, it "
-      "was revoked, or less than a third of its validity period remains"}},
+      "was revoked, or less than a third of its validity period remains"},
+     CLI_IF_NOT_EXISTS_OPTION},
     user};
 
 /* ---- revoking ---- */

@@ -194,6 +194,6 @@ const struct cli_command cli_top_command = {
     "permission.",
     {{"interval", "DURATION", "time between updates (default 1s)"},
      {"count", "N", "quit after N updates (default 0: never)"},
-     {"sort", "BY", "sort streams by name, in, out or behind (default in)"},
+     {"sort", "name|in|out|behind", "order of the streams (default in)"},
      {"no-shards", NULL, "do not show shards"}},
     top};

@@ -2,6 +2,7 @@
 #include <string.h>
 
 #include "client/cli/jobs/function.h"
+#include "client/cli/existing.h"
 #include "proto/jobs/function_policy.h"
 #include "proto/jobs/releases.h"
 
@@ -257,7 +258,8 @@ const struct cli_command cli_function_version_delete = {
     "Delete a published version.", {FORCE_OPTION}, run_version_delete};
 const struct cli_command cli_function_alias_create = {
     "function", "alias create", "NAME ALIAS VERSION", 3, 3,
-    "Create an alias. VERSION is a number or 'latest'.", {ALIAS_OPTIONS}, run_alias_create};
+    "Create an alias. VERSION is a number or 'latest'.",
+    {ALIAS_OPTIONS, CLI_IF_NOT_EXISTS_OPTION}, run_alias_create};
 const struct cli_command cli_function_alias_update = {
     "function", "alias update", "NAME ALIAS VERSION", 3, 3,
     "Replace all settings of an alias.", {ALIAS_OPTIONS}, run_alias_update};
@@ -270,7 +272,8 @@ const struct cli_command cli_function_alias_delete = {
 const struct cli_command cli_function_permission_add = {
     "function", "permission add", "NAME ID PRINCIPAL", 3, 3,
     "Allow an account, or the ARN of a user or role, to use a function.",
-    {{"action", "ACTION", "action to allow (default: lambda:InvokeFunction)"}, QUALIFIER_OPTION},
+    {{"action", "ACTION", "action to allow (default: lambda:InvokeFunction)"}, QUALIFIER_OPTION,
+     CLI_IF_NOT_EXISTS_OPTION},
     run_permission_add};
 const struct cli_command cli_function_permission_list = {
     "function", "permission list", "NAME", 1, 1,

@@ -1,10 +1,10 @@
-/* job_help.c: derives flags, the reference page, parts of the man page and completion from the
- * descriptors (job_options.h). */
+/* job_help.c: derives flags, the reference page and completion from the descriptors
+ * (job_options.h). */
 #include "client/cli/jobs/job_options.h"
 
-#include <stdlib.h>
 #include <string.h>
 
+#include "client/cli/existing.h"
 #include "proto/jobs/destination.h"
 #include "proto/util/array.h"
 
@@ -94,6 +94,7 @@ static void add_flags(struct cli_command *k, const struct job_option *options, b
 void cli_job_define_options(void)
 {
     for (const struct command_pair *p = pairs; p < pairs + ARRAY_LEN(pairs); p++) {
+        p->create->options[0] = (struct cli_option)CLI_IF_NOT_EXISTS_OPTION;
         add_flags(p->create, get_own_options(p), true, false);
         add_flags(p->update, get_own_options(p), false, false);
         for (size_t i = 0; get_destination(p, i) != NULL; i++) {
@@ -153,7 +154,7 @@ static void print_permissions(const struct job_descriptor *d)
     putchar('\n');
 }
 
-static void print_reference(void)
+void cli_job_print_reference(void)
 {
     for (const struct command_pair *p = pairs; p < pairs + ARRAY_LEN(pairs); p++) {
         const struct job_destination *d;
@@ -169,97 +170,28 @@ static void print_reference(void)
     }
 }
 
-/* ---- the man page ---- */
-
-static void print_roff(const char *text)
-{
-    for (; *text != '\0'; text++) {
-        fputs(*text == '-' ? "\\" : "", stdout);
-        putchar(*text);
-    }
-}
-
-static void print_man_options(const struct cli_command *k)
-{
-    puts(".RS");
-    for (const struct cli_option *o = k->options; o->name != NULL; o++) {
-        fputs(".TP\n\\fB\\-\\-", stdout);
-        print_roff(o->name);
-        fputs("\\fR \\fI", stdout);
-        print_roff(o->arg != NULL ? o->arg : "");
-        fputs("\\fR\n\\&", stdout);
-        print_roff(o->help);
-        putchar('\n');
-    }
-    puts(".RE");
-}
-
-/* Copies standard input, and replaces each comment "options of NOUN" with those of its `create`. */
-static void expand_man_page(void)
-{
-    static const char marker[] = ".\\\" options of ";
-    char *line = NULL;
-    size_t capacity = 0;
-    while (getline(&line, &capacity, stdin) > 0) {
-        line[strcspn(line, "\n")] = '\0';
-        const struct command_pair *p =
-            strncmp(line, marker, strlen(marker)) == 0 ? find_pair(line + strlen(marker)) : NULL;
-        if (p != NULL) {
-            print_man_options(p->create);
-        } else {
-            puts(line);
-        }
-    }
-    free(line);
-}
-
 /* ---- completion ---- */
 
-/* Prints the words of an option, or "<KIND>" for a name that the shell has to look up. */
-static void print_option_words(const struct command_pair *p, const char *name)
+bool cli_job_offer_values(const struct cli_command *k, const char *name)
 {
+    const struct command_pair *p = find_pair(k->noun);
+    if (p == NULL || !cli_job_has_descriptor(k)) {
+        return false;
+    }
     const struct job_option *o = job_option_find(get_own_options(p), name);
     const struct job_destination *d;
     for (size_t i = 0; o == NULL && (d = get_destination(p, i)) != NULL; i++) {
         o = job_option_find(d->options, name);
     }
-    if (o == NULL || o->arg == NULL) {
-        return;
+    if (o == NULL) {
+        return false;
     }
     if (o->refers_to != NULL) {
-        printf("<%s>\n", o->refers_to);
-    } else if (job_option_get_word(o, 0) == NULL) {
-        puts("<any>");
+        bool is_path = strcmp(o->refers_to, "file") == 0 || strcmp(o->refers_to, "directory") == 0;
+        printf(is_path ? "<%s>\n" : "!%s list\n", o->refers_to);
     }
     for (size_t i = 0; job_option_get_word(o, i) != NULL; i++) {
         puts(job_option_get_word(o, i));
-    }
-}
-
-/* `words` are NOUN and VERB for the command's flags, and also OPTION for the values of a flag. */
-static void print_completions(char **words, int n)
-{
-    const struct command_pair *p = find_pair(words[0]);
-    if (p != NULL && n == 3) {
-        print_option_words(p, words[2]);
-    } else if (p != NULL) {
-        const struct cli_command *k = strcmp(words[1], "create") == 0 ? p->create : p->update;
-        for (const struct cli_option *o = k->options; o->name != NULL; o++) {
-            printf("--%s\n", o->name);
-        }
-    }
-}
-
-bool cli_job_run_help(char **words, int n)
-{
-    if (n == 1 && strcmp(words[0], "job-options") == 0) {
-        print_reference();
-    } else if (n == 1 && strcmp(words[0], "man") == 0) {
-        expand_man_page();
-    } else if ((n == 3 || n == 4) && strcmp(words[0], "complete") == 0) {
-        print_completions(words + 1, n - 1);
-    } else {
-        return false;
     }
     return true;
 }

@@ -48,7 +48,9 @@ int cli_job_print_dry_run(struct cli *c, const Sluice__JobInfo *stored, json_t *
 void cli_job_define_options(void);
 /* Returns true if the command's options come from a descriptor. */
 bool cli_job_has_descriptor(const struct cli_command *k);
-/* Runs `sluice help job-options|man|complete ...`. Returns false if the words are none of these. */
-bool cli_job_run_help(char **words, int n);
+/* Prints the tables of job-options.md in Markdown. */
+void cli_job_print_reference(void);
+/* Prints an option's values for cli_help_complete(). Returns false if no descriptor has it. */
+bool cli_job_offer_values(const struct cli_command *k, const char *name);
 
 #endif

@@ -3,6 +3,7 @@
 
 #include <inttypes.h>
 
+#include "client/cli/existing.h"
 #include "client/cli/streams/stream_loss.h"
 #include "proto/log_group.h"
 #include "proto/retention.h"
@@ -256,8 +257,14 @@ static int describe_log_group(struct cli *c)
     {"tags", "KEY=VALUE,...", "tags to set"}
 /* clang-format on */
 
-const struct cli_command cli_logs_create = {
-    "logs", "create", "GROUP", 1, 1, "Create a log group.", {SETTINGS}, create_log_group};
+const struct cli_command cli_logs_create = {"logs",
+                                            "create",
+                                            "GROUP",
+                                            1,
+                                            1,
+                                            "Create a log group.",
+                                            {SETTINGS, CLI_IF_NOT_EXISTS_OPTION},
+                                            create_log_group};
 const struct cli_command cli_logs_update = {
     "logs",
     "update",

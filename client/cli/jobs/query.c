@@ -1,6 +1,7 @@
 /* sluice query create|list|describe|update|pause|resume|delete|logs: manages continuous SQL
  * queries. */
 #include "client/cli/streams/app.h"
+#include "client/cli/existing.h"
 #include "client/cli/jobs/query.h"
 
 #include <stdlib.h>
@@ -136,6 +137,19 @@ static int run_describe(struct cli *c)
 
 /* ---- create, update and delete ---- */
 
+static bool query_exists(struct cli *c)
+{
+    Sluice__JobList m = SLUICE__JOB_LIST__INIT;
+    Sluice__JobListReply *reply = NULL;
+    m.kind = KIND;
+    m.name = (char *)(uintptr_t)c->words[0];
+    bool exists = m.name[0] != '\0' && cli_open(c) &&
+                  cli_ask(c, FRAME_JOB_LIST, &m.base, NULL, &reply, NULL, 0) == 0 &&
+                  reply->n_jobs > 0 && !reply->jobs[0]->deleting;
+    cli_free(reply);
+    return exists;
+}
+
 static int create_query(struct cli *c, Sluice__JobInfo *job)
 {
     Sluice__JobChange m = SLUICE__JOB_CHANGE__INIT;
@@ -143,6 +157,10 @@ static int create_query(struct cli *c, Sluice__JobInfo *job)
     bool planned;
     if (!query_options_read(c, job, true, &planned)) {
         return CLI_USAGE;
+    }
+    /* Planning the query again would fail if its sources have become empty. */
+    if (cli_flag(c, "if-not-exists") && query_exists(c)) {
+        return CLI_EXISTS;
     }
     if (cli_value(c, "engine") == NULL) {
         job->query->engine = QUERY_ENGINE_NEWEST;

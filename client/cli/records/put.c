@@ -12,6 +12,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "client/cli/lookup.h"
 #include "client/cli/records/kafka_offsets.h"
 #include "client/cli/records/record_input.h"
 #include "client/cli/records/unacked.h"
@@ -587,7 +588,8 @@ static int put(struct cli *c)
     }
     p->crlf = p->crlf || p->deletes; /* a carriage return is never part of a key */
     if (p->input.fd < 0) {
-        return cli_error("cannot open '%s': %s", file, strerror(errno));
+        return cli_error("cannot open '%s': %s%s", file, strerror(errno),
+                         errno != EACCES ? cli_command_advice(c->command) : "");
     }
     const char *rest = cli_value(c, "rest");
     if ((rest != NULL && !open_rest(p, rest)) || !cli_open(c)) {

@@ -301,7 +301,11 @@ static int tail(struct cli *c)
         return status;
     }
     if (consumer == NULL || consumer[0] == '\0') {
-        return cli_usage(c, "--consumer is required: the name of a registered consumer");
+        return cli_usage(c,
+                         "--consumer is required: the name of a registered consumer\n"
+                         "  To watch new records without one, use: "
+                         "sluice get %s --follow --start latest",
+                         c->words[0]);
     }
     status = find_consumer(c, consumer, &t);
     status = status == 0 ? records_run(&g) : status;

@@ -1,5 +1,6 @@
 /* sluice consumer register|list|remove */
 #include "client/cli/cli.h"
+#include "client/cli/existing.h"
 
 #include <stdlib.h>
 
@@ -46,7 +47,8 @@ const struct cli_command cli_consumer_register = {
     2,
     "Register a push consumer. Nodes push the stream's records to it, with dedicated throughput "
     "(enhanced fan-out).",
-    {{"tags", "KEY=VALUE,...", "tags to set"}},
+    {{"tags", "KEY=VALUE,...", "tags to set"},
+     CLI_IF_NOT_EXISTS_OPTION},
     register_one};
 
 static int list(struct cli *c)

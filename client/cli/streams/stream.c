@@ -1,5 +1,6 @@
 /* sluice stream create|update|list|describe|delete|encrypt */
 #include "client/cli/streams/stream_compaction.h"
+#include "client/cli/existing.h"
 #include "client/cli/streams/stream_config.h"
 #include "client/cli/streams/stream_formats.h"
 #include "client/cli/streams/stream_keys.h"
@@ -164,6 +165,44 @@ static int set_limits(struct cli *c, Sluice__StreamUpdate__Limits limits)
     return status;
 }
 
+/* Applies --max-shards to a new stream, because the request that creates it has no such field. */
+static int set_max_shards(struct cli *c, uint64_t max_shards)
+{
+    Sluice__StreamUpdate m = SLUICE__STREAM_UPDATE__INIT;
+    Sluice__StreamReply *reply = NULL;
+    m.name = (char *)(uintptr_t)c->words[0];
+    m.set_max_shards = true;
+    m.max_shards = (uint32_t)max_shards;
+    int status = cli_request(c, FRAME_STREAM_UPDATE, &m.base, NULL, &reply);
+    if (status == CLI_DONE && reply->feature_level < SCALING_LIMITS_LEVEL) {
+        status = cli_error("the cluster ignored --max-shards: upgrade all nodes");
+    }
+    cli_free(reply);
+    if (status != CLI_DONE) {
+        cli_error("stream '%s' was created; set --max-shards with 'sluice stream update'", m.name);
+    }
+    return status;
+}
+
+/* Waits for a stream that another command is creating. Returns CLI_EXISTS or CLI_FAILED. */
+static int await_existing(struct cli *c)
+{
+    Sluice__StreamDescribe m = SLUICE__STREAM_DESCRIBE__INIT;
+    Sluice__StreamReply *reply;
+    m.name = (char *)(uintptr_t)c->words[0];
+    int code = cli_ask(c, FRAME_STREAM_DESCRIBE, &m.base, NULL, &reply, NULL, 0);
+    const Sluice__StreamInfo *s = code == SLUICE_E_OK ? reply->stream : NULL;
+    bool deleting = s != NULL && s->status == SLUICE__STREAM_INFO__STATUS__DELETING;
+    bool creating = s != NULL && s->status == SLUICE__STREAM_INFO__STATUS__CREATING;
+    bool waits = code == SLUICE_E_NOT_FOUND || (creating && !cli_flag(c, "no-wait"));
+    cli_free(reply);
+    if (deleting || (waits && !cli_wait_active(c, m.name, ACTIVE_WAIT_MS))) {
+        return cli_error("stream '%s' is %s: try again", m.name,
+                         deleting ? "still being deleted" : "not active");
+    }
+    return CLI_EXISTS;
+}
+
 static bool may_describe(struct cli *c)
 {
     Sluice__StreamDescribe m = SLUICE__STREAM_DESCRIBE__INIT;
@@ -191,8 +230,8 @@ static int create(struct cli *c)
 {
     bool on_demand;
     struct stream_topic_options topic;
-    uint64_t shards, replicas, record_max, warm;
-    if (!parse_mode(c, &on_demand) ||
+    uint64_t shards, replicas, record_max, warm, max_shards;
+    if (!parse_mode(c, &on_demand) || !cli_number(c, "max-shards", 0, 0, 10000, &max_shards) ||
         !cli_number(c, "shards", on_demand ? 0 : 1, 1, 10000, &shards) ||
         !stream_topic_parse(c, &topic) ||
         !cli_number(c, "replicas", 0, 1, 7, &replicas) || !cli_size(c, "record-max", 0, RECORD_LEAST, RECORD_MOST, &record_max) ||
@@ -214,6 +253,11 @@ static int create(struct cli *c)
     if (warm != 0 && !on_demand) {
         return cli_usage(c, "--warm requires --mode on-demand");
     }
+    if (max_shards != 0 && (!on_demand || max_shards < warm)) {
+        return cli_usage(c, "--max-shards %s",
+                         on_demand ? "must be at least --warm" : "requires --mode on-demand");
+    }
+    shards = max_shards != 0 && max_shards < ON_DEMAND_SHARDS ? max_shards : shards;
     Sluice__StreamCreate m = SLUICE__STREAM_CREATE__INIT;
     m.name = (char *)(uintptr_t)c->words[0];
     m.shards = (uint32_t)(warm > ON_DEMAND_SHARDS ? warm : shards);
@@ -239,13 +283,14 @@ static int create(struct cli *c)
     cli_free(plan);
     cli_tags_free(&tags);
     if (status != 0) {
-        return status;
+        return status == CLI_EXISTS ? await_existing(c) : status;
     }
     status = m.topic != NULL || m.by_partition ? stream_topic_confirm(reply->stream) : CLI_DONE;
     if (status == CLI_DONE) {
         stream_topic_warn_unused(&topic, reply->stream);
     }
     cli_free(reply);
+    status = status == CLI_DONE && max_shards != 0 ? set_max_shards(c, max_shards) : status;
     status = status == CLI_DONE ? set_limits(c, limits) : status;
     if (status != 0) {
         return status;
@@ -299,6 +344,7 @@ const struct cli_command cli_stream_create = {
       "spread evenly over the shards; kafka (provisioned only): the key selects the shard as in "
       "Kafka's Java client"},
      {"warm", "N", "on-demand only: throughput in MiB/s that the stream can accept from the start"},
+     {"max-shards", "N", "on-demand only: maximum number of open shards (default 0: no maximum)"},
      {"retention", "DURATION", "how long records are retained, 1m to forever (default 24h)"},
      STREAM_TOPIC_OPTIONS,
      STREAM_CONFIG_OPTION,
@@ -310,7 +356,8 @@ const struct cli_command cli_stream_create = {
       "maximum size of a record and its key, 1MiB to 10MiB (default: the cluster's record-max "
       "setting)"},
      {"tags", "KEY=VALUE,...", "tags to set"},
-     {"no-wait", NULL, "do not wait for leaders"}},
+     {"no-wait", NULL, "do not wait for leaders"},
+     CLI_IF_NOT_EXISTS_OPTION},
     create};
 
 static int update(struct cli *c)

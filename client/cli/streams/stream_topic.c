@@ -28,6 +28,9 @@ static bool parse_retention(struct cli *c, struct stream_topic_options *out)
 {
     const char *text = cli_value(c, "retention");
     uint64_t n;
+    if (text == NULL) {
+        return true;
+    }
     if (option_is(c, "retention", "forever")) {
         out->settings.retention_ms = -1;
         return true;
@@ -36,15 +39,20 @@ static bool parse_retention(struct cli *c, struct stream_topic_options *out)
         cli_usage(c, "--retention: write 'forever' instead of -1");
         return false;
     }
-    if (text != NULL && cli_parse_number(text, &n) && n >= RETENTION_MIN_MS) {
+    if (cli_parse_number(text, &n) && n >= RETENTION_MIN_MS) {
         cli_usage(c, "--retention: a number without a unit means hours; did you mean '%sms'?",
                   text);
         return false;
     }
     /* A short period needs its unit, so that "7" does not delete what seven days would keep. */
-    if (text == NULL || cli_parse_number(text, &n)) {
-        bool valid = cli_duration_in(c, "retention", UNITS_HOUR_MS, 0, KINESIS_MIN_HOURS,
-                                     KINESIS_MAX_HOURS, &n);
+    if (cli_parse_number(text, &n)) {
+        bool valid = n >= KINESIS_MIN_HOURS && n <= KINESIS_MAX_HOURS;
+        if (!valid) {
+            cli_usage(c,
+                      "--retention: expected a duration from 1m to %dd, or forever, not '%s'. Add "
+                      "a unit, as in 7h for hours or 7d for days",
+                      DAYS_MAX, text);
+        }
         out->retention_hours = (uint32_t)n;
         return valid;
     }

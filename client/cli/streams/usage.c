@@ -338,7 +338,7 @@ const struct cli_command cli_usage_command = {
     {{"since", "TIME",
       "first hour to include (default: the start of the month, UTC): " MOMENT_FORMS},
      {"until", "TIME", "end of the period (default: now)"},
-     {"by", "SPAN",
+     {"by", "total|day|hour",
       "print one line per hour, one per day, or the total (default). Hourly data is retained for "
       "35 days, and daily data for 13 months"}},
     run_usage};
