@@ -1,5 +1,5 @@
 # recovery.bash: loses clusters under load and restores them with the commands of
-# deploy/manual/operations/recovery.md. Sourced after stores.bash.
+# deploy/manual/operations/recovery.md and the pages on restores. Sourced after stores.bash.
 # shellcheck shell=bash
 
 SLUICE_DUCKDB=$("$repo/client/query/library" "$repo/build-duckdb") || exit 1
@@ -9,9 +9,9 @@ mkdir "$work/store" "$work/blocks"
 cd "$work" || exit 1
 echo 'correct horse battery staple' >passphrase.txt
 awk -v dir="$work/blocks" '
-    /^```sh$/ { file = dir "/" ++n; next }
+    /^```sh$/ { file = sprintf("%s/%02d", dir, ++n); next }
     /^```/ { file = "" }
-    file != "" { print >file }' "$repo/deploy/manual/operations/recovery.md"
+    file != "" { print >file }' "$repo/deploy/manual/operations"/{recovery,restore-{stream,cluster}}.md
 
 # manual PATTERN [SED-COMMAND]: runs the manual's first block that matches, with this store.
 manual() {
