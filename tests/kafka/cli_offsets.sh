@@ -112,7 +112,7 @@ run get orders --partition 1 --start latest
 check "latest skips all of its shards" prints ""
 
 # ---- removed records ----
-run stream trim orders --shard 2 --offset 2 --force
+run stream trim orders --shard 2 --offset 2
 first=$(grep -c ^0: <(head -10 "$work/orders.put"))
 run get orders --kafka-offsets --partition 0 --offset "$first" --limit 1
 check "a trimmed offset yields the next record" \

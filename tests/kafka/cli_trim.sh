@@ -48,11 +48,11 @@ run stream create log
 run put log <(echo 1)
 run shard split log 0 --at 340282366920938463463374607431768211454
 run put log --key k <(seq 2 4)
-check "nor can a later shard without compaction" exits 1 "$sluice" stream trim log --shard 1 --all
-check "the error names the earlier one" says "shard 0 has older records"
-run stream trim log --shard 1 --offset 1 --force
-check "only the forced trim deletes" [ "$("$sluice" get log | paste -sd' ')" = "1 3 4" ]
+check "a later shard is trimmed" exits 0 "$sluice" stream trim log --shard 1 --offset 1
+check "with a warning about the earlier one" says "warning: shard 0 has older records"
+check "which keeps its records" [ "$("$sluice" get log | paste -sd' ')" = "1 3 4" ]
 run stream trim log --shard 0 --all
-run stream trim log --shard 1 --offset 2
-check "trims in order need no option" [ "$("$sluice" get log)" = 4 ]
+check "a trim in order has no such warning" \
+    [ "$("$sluice" stream trim log --shard 1 --offset 2 2>&1 | grep -c 'older records')" = 0 ]
+check "and deletes its record" [ "$("$sluice" get log)" = 4 ]
 kafka_check_nodes

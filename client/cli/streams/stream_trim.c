@@ -141,11 +141,10 @@ static int check_compacted(struct cli *c, const Sluice__StreamInfo *s, const str
 }
 
 /* A Kafka partition starts after its last deleted record, which hides those of earlier shards. */
-static int check_earlier_shards(struct cli *c, const Sluice__StreamInfo *s, size_t index)
+static void warn_of_earlier_shards(struct cli *c, const Sluice__StreamInfo *s, size_t index)
 {
     const Sluice__ShardInfo *trimmed = s->shards[index];
-    int status = CLI_DONE;
-    for (size_t i = 0; i < index && s->partitions > 0 && status == CLI_DONE; i++) {
+    for (size_t i = 0; i < index && s->partitions > 0; i++) {
         const Sluice__ShardInfo *earlier = s->shards[i];
         if (earlier->partition != trimmed->partition) {
             continue;
@@ -156,16 +155,14 @@ static int check_earlier_shards(struct cli *c, const Sluice__StreamInfo *s, size
         m.kind = SLUICE__POSITION__KIND__LATEST;
         const struct sluice_call_options call = {.stream = c->words[0], .shard = m.shard};
         Sluice__PositionReply *range = NULL;
-        status = cli_request(c, FRAME_POSITION, &m.base, &call, &range);
-        if (status == CLI_DONE && range->first_offset < range->end_offset + range->unstable) {
-            status = cli_error("cannot trim only shard %u: shard %u has older records of the same "
-                               "partition, which Kafka consumers would then skip. Trim that shard "
-                               "first, or add --force",
-                               trimmed->shard, earlier->shard);
+        if (cli_ask(c, FRAME_POSITION, &m.base, &call, &range, NULL, 0) == 0 &&
+            range->first_offset < range->end_offset + range->unstable) {
+            cli_error("warning: shard %u has older records of the same partition. Kafka consumers "
+                      "skip them once shard %u is trimmed",
+                      earlier->shard, trimmed->shard);
         }
         cli_free(range);
     }
-    return status;
 }
 
 static int trim_shard(struct cli *c, const Sluice__StreamInfo *s, const struct shard_trim *t,
@@ -311,8 +308,8 @@ static int trim_stream(struct cli *c)
             status = resolve_shard(c, &o.to, t);
             status = status == CLI_DONE ? check_compacted(c, s, &o, t) : status;
             if (status == CLI_DONE && o.shard != ALL_SHARDS && count_deleted(t) > 0 &&
-                !stream_is_compacted(s) && !cli_flag(c, "force")) {
-                status = check_earlier_shards(c, s, i);
+                !stream_is_compacted(s)) {
+                warn_of_earlier_shards(c, s, i);
             }
         }
     }
@@ -339,6 +336,5 @@ const struct cli_command cli_stream_trim = {
      {"all", NULL, "delete all records"},
      {"compacted", NULL, "with --all: change --cleanup compact to compact,delete during the trim"},
      {"shard", "N", "trim only this shard"},
-     {"force", NULL, "do not ask, and trim --shard even if its partition has older records"},
      CLI_YES_OPTION},
     trim_stream};
