@@ -14,11 +14,12 @@ struct demo_step {
 static const char request_columns[] =
     "client VARCHAR, method VARCHAR, page VARCHAR, status INTEGER, duration_ms INTEGER";
 
+/* The windows are short, because a shard reports no load below one record per second. */
 static const char stats_query[] = "INSERT INTO " DEMO_STATS "\n"
                                   "SELECT window_end, page, count(*) AS requests,\n"
                                   "       count(*) FILTER (WHERE status >= 500) AS errors,\n"
                                   "       max(duration_ms) AS slowest_ms\n"
-                                  "FROM tumble(" DEMO_REQUESTS ", INTERVAL 10 SECOND)\n"
+                                  "FROM tumble(" DEMO_REQUESTS ", INTERVAL 2 SECOND)\n"
                                   "GROUP BY window_end, page";
 
 static const struct demo_step demo_steps[] = {
@@ -31,7 +32,7 @@ static const struct demo_step demo_steps[] = {
      "create",
      "demo_archive",
      {"--from", DEMO_STATS, "--to", "files:page_stats/", "--connection", "demo_files", "--format",
-      "lines", "--every", "15s"}},
+      "lines", "--every", "5s"}},
 };
 
 static bool demo_run_step(struct dev_children *children, const char *self,
