@@ -86,14 +86,44 @@ for (const [route, text, dark] of pages) {
   });
 }
 
+await step("the menu has sections", async () => {
+  const links = await page.getByRole("group", { name: "Data" }).getByRole("link").allInnerTexts();
+  must(links.join() === "Streams,SQL,Applications,Transactions", `the section has ${links}`);
+});
+await step("the traffic of a new stream is charted at once", async () => {
+  execFileSync(env.CONSOLE_SLUICE, ["stream", "create", "fresh"]);
+  await go(page, "#/streams/fresh");
+  await see(page, "Writes seen by this tab");
+  put("fresh", "k", Array(500).fill("x").join("\n"));
+  await see(page, /written: peak [1-9].* throttled/);
+  await page.selectOption("[name=span]", "1 hour");
+  await see(page, "Choose Live");
+  clean(page);
+});
+await step("a connection that changes while its form is being saved keeps both edits", async () => {
+  const connection = (...args) => execFileSync(env.CONSOLE_SLUICE, ["connection", ...args]);
+  const changeFirst = (route) => {
+    connection("update", "store", "--region", "eu-west-1");
+    return route.continue();
+  };
+  await go(page, "#/connections/store");
+  await page.check("[name=default]");
+  await page.route("**/api/connection_change", changeFirst, { times: 1 });
+  await page.getByRole("button", { name: "Save changes" }).click();
+  await see(page, "was changed after you opened this form (Region)");
+  await page.getByRole("button", { name: "Save changes" }).click();
+  await page.locator(".tag", { hasText: "default" }).waitFor();
+  must(connection("describe", "store").includes("eu-west-1"), "the other edit was lost");
+  clean(page);
+});
 await step("the object store is shown for the cluster and for a stream", async () => {
   for (const route of ["#/", "#/streams/orders"]) {
     await go(page, route);
-    await see(page, route === "#/" ? "streams and shards to delete" : "Shard lineage");
+    await see(page, route === "#/" ? "deleted streams and shards" : "Shard lineage");
     if (route === "#/") {
       for (const text of ["recovery window", "intact", "Time (UTC)"]) await see(page, text);
     }
-    const local = page.locator(".figure", { hasText: "local, per replica" });
+    const local = page.locator(".figure", { hasText: "on local disk, per replica" });
     must(/^[1-9]/.test(await local.innerText()), `no local bytes on ${route}`);
     await accessible(page);
     await page.setViewportSize({ width: 360, height: 740 });
@@ -211,7 +241,7 @@ await step("a stream gets a maximum, and shows it with its peak", async () => {
   await page.getByRole("button", { name: "Set mode" }).click();
   await page.getByRole("row", { name: "Capacity on demand" }).waitFor();
   await go(page, "#/streams/totals");
-  await see(page, "none recorded. Maximum: 1 open shard.");
+  await see(page, "up to 1 open shard. No peak load is recorded yet.");
   clean(page);
 });
 await step("the deletion of a stream first counts its records", async () => {
@@ -380,7 +410,7 @@ async function soon(act, text) {
 await step("a node dies, and the page says so", async () => {
   await go(page, "#/");
   await see(page, "3 of 3");
-  await see(page, "Loss of any one node");
+  await see(page, "If any one node fails, every stream keeps working.");
   await soon(() => kill(2), "node 2 is down");
   await see(page, "The cluster is degraded");
   await see(page, "would not survive the loss of one node (1 or 3)");

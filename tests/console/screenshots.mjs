@@ -31,15 +31,13 @@ for (const [verb, ...shards] of [
 sluice(["put", "web-logs"], '{"ts": "2020-01-01T00:00:00Z", "status": 200}\n'.repeat(3));
 await page.waitForTimeout(95000);
 
-await capture("pipeline", "#/pipeline", "records flowing", 640);
-await capture("charts", "#/deliveries/archive", "Lag in time", 700);
-await capture("stream", "#/streams/web-logs", "alerting", 960);
+await capture("pipeline", "#/pipeline", "records flowing", 700);
+await capture("charts", "#/deliveries/archive", "Lag in time", 770);
+await capture("stream", "#/streams/web-logs", "alerting", 1300);
 await capture("records", "#/streams/web-logs?tab=records", "newest first", 700, () =>
   page.locator("table.records button").nth(2).click(),
 );
-await capture("cluster", "#/", "Record errors", 1100, () =>
-  page.selectOption("[name=span]", "0.25"),
-);
+await capture("cluster", "#/", "Record errors", 1100);
 await capture("jobs", "#/deliveries?create", "Source stream", 1020, async () => {
   const { enter, expand, field } = formControls(page);
   await enter({ name: "to-warehouse", from: "errors", destination: "postgres", to: "errors" });

@@ -8,6 +8,7 @@ import {
   type Counter,
   HISTORY_MS,
   type JobProgress,
+  pointsOf,
   rateAt,
   recordApplication,
   recordJob,
@@ -20,9 +21,6 @@ export interface Activity<T> extends Page {
   add(status: T): void;
 }
 
-const GAP_MS = 45000; // the lines are interrupted where samples are further apart
-const SPAN_MIN_S = 60;
-
 type Rate = [counter: Counter, name: string, color: string];
 const failed: Rate = ["failed", "failed", "--bad"];
 const ratesByKind: Record<string, Rate[]> = {
@@ -32,7 +30,7 @@ const ratesByKind: Record<string, Rate[]> = {
 const jobRates: Rate[] = [["read", "read", "--accent"], ["written", "written", "--second"], failed];
 
 function activity<T>(kind: string, record: (status: T) => Sample[]): Activity<T> {
-  const options = { empty: "No activity so far.", spanMinS: SPAN_MIN_S };
+  const options = { empty: "No activity so far." };
   const unit = kind === "function" ? "Calls per second" : "Records per second";
   const throughput = chart(unit, number, options);
   const lag =
@@ -46,15 +44,7 @@ function activity<T>(kind: string, record: (status: T) => Sample[]): Activity<T>
   const add = (status: T): void => {
     element.hidden = false;
     const samples = record(status);
-    // The index of each point's sample; -1 for a point that marks a gap.
-    const points = samples.flatMap((s, i) =>
-      i > 0 && s.ms - samples[i - 1]!.ms > GAP_MS
-        ? [
-            { ms: s.ms - 1000, i: -1 },
-            { ms: s.ms, i },
-          ]
-        : [{ ms: s.ms, i }],
-    );
+    const points = pointsOf(samples);
     const times = points.map((p) => p.ms / 1000);
     const line = (name: string, color: string, value: (i: number) => number | null): Line => ({
       name,
@@ -69,11 +59,12 @@ function activity<T>(kind: string, record: (status: T) => Sample[]): Activity<T>
     lag[1]?.show(times, [line("lag", "--warn", (i) => samples[i]!.lagMs)]);
   };
   const note = `Sampled by this browser tab while it is open, for up to ${duration(HISTORY_MS)}.`;
+  const lagNote = lag.length > 0 && "Lag is the input that is not processed yet. ";
   const title = lag.length > 0 ? "Throughput and lag" : "Throughput";
   const element = h(
     "div.activity",
     { hidden: true }, // until there is a status
-    h("div.head.small", {}, h("h2", {}, title), h("span.quiet", {}, note)),
+    h("div.head.small", {}, h("h2", {}, title), h("span.quiet", {}, lagNote, note)),
     h(
       "div.cards.three",
       {},

@@ -3,7 +3,7 @@ import { ApiError, type Session, session, signIn, signOut } from "./api";
 import { cluster, consoleOf, subscribe, watch } from "./cluster";
 import { fill, h, update } from "./dom";
 import type { Page } from "./live";
-import { type PageKind, pages } from "./pages";
+import { type PageKind, pages, sections } from "./pages";
 import { completeSignOn, providerButtons } from "./sign_on";
 
 const root = document.getElementById("app")!;
@@ -107,16 +107,20 @@ function frame(s: Session): void {
   let page: PageKind | undefined;
   const menu = (): void => {
     const down = (cluster.status?.nodes ?? []).filter((n) => n.state === "DEAD").length;
+    const link = (p: PageKind): HTMLElement =>
+      h(
+        "a",
+        { href: `#/${p.path}`, "aria-current": p === page ? "page" : null },
+        p.name,
+        p.path === "" && down > 0 && h("span.tag.bad", {}, `${down} down`),
+      );
     update(
       nav,
-      allowed.map((p) =>
-        h(
-          "a",
-          { href: `#/${p.path}`, "aria-current": p === page ? "page" : null },
-          p.name,
-          p.path === "" && down > 0 && h("span.tag.bad", {}, `${down} down`),
-        ),
-      ),
+      Object.entries(sections).map(([name, entries]) => {
+        const links = entries.filter((p) => allowed.includes(p)).map(link);
+        const title = h("div.section", { "aria-hidden": "true" }, name);
+        return links.length > 0 && h("div", { role: "group", "aria-label": name }, title, links);
+      }),
     );
     update(alarm, connectionAlert());
   };

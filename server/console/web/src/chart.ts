@@ -17,6 +17,7 @@ export interface Chart {
 }
 
 const HEIGHT = 170;
+const SPAN_MIN_S = 60; // the least time that the x axis covers
 const DAY_S = 86400;
 // The distances between ticks on the time axis, in seconds.
 const timeSteps = [0.25, 0.5, 1, 2, 5, 10, 30, 60, 120, 360, 720, 1440, 2880, 10080, 20160].map(
@@ -24,13 +25,25 @@ const timeSteps = [0.25, 0.5, 1, 2, 5, 10, 30, 60, 120, 360, 720, 1440, 2880, 10
 );
 const powers = Array.from({ length: 50 }, (_, i) => 2 ** i);
 
+const linear = uPlot.paths.linear!();
+/** Omits further lines while they are zero, so that a red "failed" does not cover the first. */
+const paths: uPlot.Series.PathBuilder = (plot, i, from, to) =>
+  i === 1 || Array.from(plot.data[i]!).some(Boolean) ? linear(plot, i, from, to) : null;
+
+/** Formats the legend's value at the cursor or, without a cursor, the newest value. */
+const legendValue =
+  (format: (n: number) => string) =>
+  (plot: uPlot, value: number | null, i: number, cursor: number | null): string => {
+    const values = Array.from(plot.data?.[i] ?? []);
+    const shown = typeof cursor === "number" ? value : values.at(-1);
+    return typeof shown === "number" ? format(shown) : "–";
+  };
+
 export interface ChartOptions {
   /** Puts the ticks of the y axis at round numbers of KiB and MiB. */
   binary?: boolean;
   /** The summary while all values are zero. */
   empty?: string;
-  /** The least time that the x axis covers, in seconds. */
-  spanMinS?: number;
 }
 
 export function chart(
@@ -38,7 +51,7 @@ export function chart(
   text: (n: number) => string,
   options: ChartOptions = {},
 ): Chart {
-  const { binary = false, empty = "No activity in this period.", spanMinS = 0 } = options;
+  const { binary = false, empty = "No activity in this period." } = options;
   const container = h("div.plot");
   const summary = h("p.quiet");
   const probe = h("span", { hidden: true });
@@ -73,7 +86,7 @@ export function chart(
               // uPlot widens the range of a single point to days.
               const only = shown?.times.length === 1 ? shown.times[0] : undefined;
               const [first, last] = [only ?? from, only ?? to];
-              return [Math.min(first, last - spanMinS), last];
+              return [Math.min(first, last - SPAN_MIN_S), last];
             },
           },
           y: { range: (_, __, most) => [0, Math.max(most * 1.1, 1)] },
@@ -105,7 +118,7 @@ export function chart(
           },
         ],
         series: [
-          { value: "{YYYY}-{MM}-{DD} {HH}:{mm}:{ss}", label: "UTC" },
+          { value: legendValue((s) => time(s * 1000)), label: "UTC" },
           ...shown.lines.map((l) => {
             const stroke = color(l.color);
             return {
@@ -114,7 +127,8 @@ export function chart(
               width: 2,
               fill: stroke.replace("rgb(", "rgba(").replace(")", ", 0.1)"),
               points: { show: false },
-              value: (_: uPlot, v: number | null) => (v === null ? "–" : text(v)),
+              paths,
+              value: legendValue(text),
             };
           }),
         ],

@@ -1,5 +1,6 @@
 // Cluster state that all pages share: whether this node responds, and the status of all nodes.
 import { call, type Session } from "./api";
+import { recordWrites } from "./history";
 import { poll } from "./live";
 import type { TimelineEvent } from "./events";
 import type { ClusterStatus, NodeInfo } from "./types";
@@ -18,6 +19,11 @@ export const cluster = {
   seen: [] as TimelineEvent[],
 };
 const SEEN_MAX = 50;
+
+export const clusterWrites = (s: ClusterStatus): { bytes: number; records: number } => ({
+  bytes: s.nodes.reduce((sum, n) => sum + (n.bytes_per_s ?? 0), 0),
+  records: s.nodes.reduce((sum, n) => sum + (n.records_per_s ?? 0), 0),
+});
 
 function recordChanges(previous: ClusterStatus | null, current: ClusterStatus): void {
   if (previous === null) return;
@@ -86,6 +92,7 @@ export function watch(who: Session): () => void {
           const status = await call<ClusterStatus>("cluster_status", {}, signal);
           recordChanges(cluster.status, status);
           cluster.status = status;
+          if (status.controller_leader !== 0) recordWrites(who, "", clusterWrites(status));
           notifySubscribers();
         },
         (e) => {

@@ -7,6 +7,7 @@ type Answer = "UNDECIDED" | "YES" | "NO" | "PARTLY" | "NOT_APPLICABLE";
 type Tone = "" | "good" | "warn" | "bad";
 
 interface Finding {
+  kind: string;
   severity: string;
   message: string;
   remedy: string;
@@ -44,23 +45,26 @@ export function checkVerdict(check: ClusterCheck | null): Verdict | null {
   return { kind, text, more: check?.findings[0]?.message ?? "The health check has no result." };
 }
 
-const answerTones: Record<string, Tone> = { YES: "good", NO: "warn" };
 const severityTones: Record<string, Tone> = { NOTICE: "", UNAVAILABLE: "bad" };
 
-const answerTag = (a: Answer): HTMLElement =>
-  tag(a === "NOT_APPLICABLE" ? "no spare node" : a.toLowerCase(), answerTones[a] ?? "");
+const SINGLE_NODE =
+  "This cluster has one node, which holds the only replica of each record. That is enough for " +
+  "development. To keep working when a machine fails, run at least three nodes.";
+const quorumTexts: Partial<Record<Answer, string>> = {
+  YES: "every stream keeps working.",
+  NO: "some or all of the cluster stops working.",
+  PARTLY: "the parts that are listed below can stop working.",
+};
+const spaceTexts: Partial<Record<Answer, string>> = {
+  YES: "The other nodes have enough disk space to rebuild the lost replicas.",
+  NO: "The other nodes lack the disk space to rebuild the lost replicas.",
+  NOT_APPLICABLE: "The lost replicas are rebuilt when it returns or you replace it.",
+};
 
-function loss(what: string, quorum: Answer, space: Answer): HTMLElement | false {
-  return (
-    quorum !== "NOT_APPLICABLE" &&
-    quorum !== "UNDECIDED" &&
-    h(
-      "p",
-      {},
-      h("b", {}, `Loss of any one ${what}: `),
-      ["majority kept ", answerTag(quorum), ", space to rebuild ", answerTag(space)],
-    )
-  );
+function loss(what: string, quorum: Answer, space: Answer): HTMLElement | undefined {
+  if (!quorumTexts[quorum]) return undefined;
+  const rebuild = quorum === "YES" && ` ${spaceTexts[space] ?? ""}`;
+  return h("p", {}, h("b", {}, `If any one ${what} fails, `), quorumTexts[quorum], rebuild);
 }
 
 function finding(f: Finding): HTMLElement {
@@ -70,17 +74,19 @@ function finding(f: Finding): HTMLElement {
     "li",
     {},
     [tag(f.severity.toLowerCase(), severityTones[f.severity] ?? "warn"), " ", f.message],
-    named && h("div.quiet", {}, more > 0 ? `${named} and ${number(more)} more` : named),
+    named && h("div.quiet", {}, `Affected: ${named}`, more > 0 && ` and ${number(more)} more`),
     h("div.quiet", {}, f.remedy),
   );
 }
 
-export const checkCard = (check: ClusterCheck): HTMLElement =>
-  h(
+export function checkCard(check: ClusterCheck, nodes: number): HTMLElement {
+  const findings = check.findings.filter((f) => nodes > 1 || f.kind !== "few_replicas");
+  return h(
     "section.card.spaced",
     {},
     h("h2", {}, "Health check"),
-    loss("node", check.node_quorum, check.node_space),
+    nodes > 1 ? loss("node", check.node_quorum, check.node_space) : h("p", {}, SINGLE_NODE),
     loss("zone", check.zone_quorum, check.zone_space),
-    check.findings.length > 0 && h("ul", {}, check.findings.map(finding)),
+    findings.length > 0 && h("ul", {}, findings.map(finding)),
   );
+}

@@ -1,5 +1,6 @@
-// Samples of the progress of jobs and applications. The cluster's metric history has no series for
-// them, so the pages record what they poll. The samples are lost when the tab is reloaded.
+// Samples of write rates, and of the progress of jobs and applications. The cluster's metric
+// history is two minutes late for the former and lacks the latter, so the pages record what they
+// poll. The samples are lost when the tab is reloaded.
 import { nodeTime, type Session } from "./api";
 
 /** One observation. The counts are cumulative, and null means unknown. */
@@ -37,13 +38,23 @@ export interface ApplicationProgress {
   }[];
 }
 
+/** The writes per second to a stream or to the cluster, which does not report throttling. */
+export interface WriteSample {
+  ms: number;
+  bytes: number;
+  records: number;
+  throttled?: number;
+}
+
 export const HISTORY_MS = 15 * 60000;
 export const RATE_WINDOW_MS = 60000;
+const GAP_MS = 45000;
 const RATE_SPAN_MIN_MS = 1500;
-const SERIES_MAX = 300; // the series that was updated least recently is dropped
+const SERIES_MAX = 400; // the series that was updated least recently is dropped
 
 interface Series {
   samples: Sample[];
+  writes?: WriteSample[];
   /** Of an application: its checkpoints at the last sample, and the records counted so far. */
   checkpoints?: { run: number; offsets: Map<string, number>; read: number };
 }
@@ -69,6 +80,23 @@ function append(series: Series, values: Omit<Sample, "ms">): Sample[] {
   series.samples.push({ ms, ...values });
   return series.samples;
 }
+
+/** Returns the recent write rates of a stream, or of the cluster if `stream` is "". */
+export const writesOf = (session: Session, stream: string): WriteSample[] =>
+  (useSeries(session, `writes:${stream}`).writes ?? []).filter((s) => s.ms >= now() - HISTORY_MS);
+
+export function recordWrites(session: Session, stream: string, rate: Omit<WriteSample, "ms">) {
+  const ms = now();
+  const earlier = writesOf(session, stream).filter((s) => s.ms < ms);
+  useSeries(session, `writes:${stream}`).writes = [...earlier, { ms, ...rate }];
+}
+
+/** Returns a chart's points with the index of each one's sample. An index of -1 marks a gap. */
+export const pointsOf = (samples: { ms: number }[]): { ms: number; i: number }[] =>
+  samples.flatMap(({ ms }, i) => [
+    ...(i > 0 && ms - samples[i - 1]!.ms > GAP_MS ? [{ ms: ms - 1000, i: -1 }] : []),
+    { ms, i },
+  ]);
 
 /** Records a job's status under an id such as "query:totals". Returns its samples, oldest first. */
 export const recordJob = (session: Session, id: string, status: JobProgress): Sample[] =>

@@ -60,11 +60,19 @@ const shardLabels: Record<string, Label> = {
   COLLECTING: ["buffering", "good"],
   CATCHING_UP: ["catching up", "good"],
   STUCK: ["stuck", "bad"],
-  ENDED: ["ended", ""],
+  ENDED: ["closed and fully read", ""],
 };
 
 export const stateTag = (s: JobStatus): HTMLElement => tag(...(jobLabels[s.state] ?? unknown));
-export const shardTag = (s: ShardStatus): HTMLElement => tag(...(shardLabels[s.state] ?? unknown));
+
+const NORMAL_LAG_MS = 5000; // a busy job always has some records after its last checkpoint
+
+export function shardTag(job: JobStatus, s: ShardStatus): HTMLElement {
+  if (job.state === "PAUSED") return stateTag(job);
+  if (s.state === "CATCHING_UP" && job.lag_known && job.millis_behind < NORMAL_LAG_MS)
+    return tag("processing", "good");
+  return tag(...(shardLabels[s.state] ?? unknown));
+}
 
 /** Returns a banner with the reason for the state, or with the warning of a running job. */
 export function reason(s: JobStatus): Child {

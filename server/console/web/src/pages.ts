@@ -1,4 +1,4 @@
-// All pages, in the order of the menu.
+// All pages, in the sections and order of the menu.
 import type { Session } from "./api";
 import type { Page } from "./live";
 import { access } from "./pages/access";
@@ -26,16 +26,25 @@ export interface PageKind {
   open(where: Where): Page;
 }
 
-export const pages: PageKind[] = [
-  { path: "", name: "Overview", action: "sluice:GetClusterStatus", open: overview },
-  { path: "pipeline", name: "Pipeline", action: "kinesis:ListStreams", open: pipeline },
-  { path: "streams", name: "Streams", action: null, open: streams },
-  { path: "applications", name: "Applications", action: "kinesis:ListStreams", open: applications },
-  { path: "transactions", name: "Transactions", action: "kinesis:ListStreams", open: transactions },
-  ...jobPages,
-  { path: "sql", name: "SQL", action: "kinesis:ListStreams", open: sql },
-  { path: "usage", name: "Usage", action: "sluice:GetUsage", open: usage },
-  { path: "quotas", name: "Quotas", action: null, open: quotas },
-  { path: "access", name: "Access", action: "iam:ListUsers", open: access },
-  { path: "audit", name: "Audit", action: "sluice:GetAuditLog", open: audit },
-];
+const LIST_STREAMS = "kinesis:ListStreams";
+
+export const sections: Record<string, PageKind[]> = {
+  Monitor: [
+    { path: "", name: "Overview", action: "sluice:GetClusterStatus", open: overview },
+    { path: "pipeline", name: "Pipeline", action: LIST_STREAMS, open: pipeline },
+  ],
+  Data: [
+    { path: "streams", name: "Streams", action: null, open: streams },
+    { path: "sql", name: "SQL", action: LIST_STREAMS, open: sql },
+    { path: "applications", name: "Applications", action: LIST_STREAMS, open: applications },
+    { path: "transactions", name: "Transactions", action: LIST_STREAMS, open: transactions },
+  ],
+  Jobs: jobPages,
+  Administration: [
+    { path: "access", name: "Access", action: "iam:ListUsers", open: access },
+    { path: "quotas", name: "Quotas", action: null, open: quotas },
+    { path: "usage", name: "Usage", action: "sluice:GetUsage", open: usage },
+    { path: "audit", name: "Audit", action: "sluice:GetAuditLog", open: audit },
+  ],
+};
+export const pages = Object.values(sections).flat();

@@ -19,6 +19,11 @@ export const tag = (text: string, kind: "" | "good" | "warn" | "bad" = ""): HTML
 export const card = (title: string, ...children: Child[]): HTMLElement =>
   h("section.card", {}, h("h2", {}, title), children);
 
+/** Renders the purpose of a page, as the last child of its head. */
+export const intro = (text: string): HTMLElement => h("p.quiet.intro", {}, text);
+/** Renders the explanation below a table or diagram. */
+export const caption = (text: string): HTMLElement => h("p.quiet.caption", {}, text);
+
 /** Renders a one-row form of `fields` with a submit button. */
 export const form = (label: string, onSubmit: () => void, ...fields: Child[]): HTMLElement =>
   h(

@@ -208,7 +208,7 @@ export const legend = (): HTMLElement =>
   h(
     "p.legend.quiet",
     {},
-    "Width: share of the hash key range. Load: ",
+    "Each box is a shard, as wide as its share of the partition keys. Write load: ",
     h("span", { style: `background: ${color(0)}` }),
     "\u00a0low, ",
     h("span", { style: `background: ${color(0.5)}` }),

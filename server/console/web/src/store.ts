@@ -84,7 +84,7 @@ function listProblems(store: StoreReply): string[] {
 		store.replaced
 			? "A restore has replaced this cluster, so it refuses puts."
 			: "",
-		store.read_only ? "This cluster is a drill, and only reads the store." : "",
+		store.read_only ? "This cluster is a test restore, and only reads the store." : "",
 		latest?.error
 			? `The latest verification did not finish: ${latest.error}`
 			: "",
@@ -101,7 +101,7 @@ function listProblems(store: StoreReply): string[] {
 			: "",
 		...store.nodes.flatMap((n) => [
 			n.short_of_space
-				? `Node ${n.id} is short of disk space, so records are released early.`
+				? `Node ${n.id} is short of disk space, so it removes its copies of uploaded records early.`
 				: "",
 			n.error && `Node ${n.id}: ${n.error}`,
 		]),
@@ -113,7 +113,7 @@ function describeBackup(store: StoreReply): string {
 	const point = store.backup.recovery_ms;
 	return point
 		? `${duration(Math.max(Date.now() - point, 0))} ago`
-		: "not reached yet";
+		: "none yet";
 }
 
 function renderVerification(last: Verification | null | undefined): Child {
@@ -173,8 +173,8 @@ function renderPoints(backup: Backup, points: RestorePoint[] | null): Child {
 				[
 					{ name: "Time (UTC)", cell: (p) => instant(p.time_ms) },
 					{
-						name: "Shards",
-						cell: (p) => (p.complete ? "all" : "some are older"),
+						name: "Shards backed up",
+						cell: (p) => (p.complete ? "all" : "some only to an earlier time"),
 					},
 					{ name: "Reason", cell: (p) => p.reason || "scheduled" },
 				],
@@ -209,16 +209,16 @@ function renderStore(
 		h(
 			"div.figures",
 			{},
-			figure(bytes(counts.local_bytes), "local, per replica"),
+			figure(bytes(counts.local_bytes), "on local disk, per replica"),
 			figure(bytes(counts.stored_bytes), "in the object store"),
-			figure(duration(store.local_hours * HOUR_MS), "local retention"),
-			!stream?.excluded && figure(describeBackup(store), "recovery point"),
+			figure(duration(store.local_hours * HOUR_MS), "until old records leave the local disks"),
+			!stream?.excluded && figure(describeBackup(store), "latest complete backup"),
 			name === undefined &&
-				figure(number(store.tombstones), "streams and shards to delete"),
+				figure(number(store.tombstones), "deleted streams and shards still stored"),
 			backup &&
 				figure(
 					duration(backup.recovery_window_hours * HOUR_MS),
-					"recovery window",
+					"recovery window (how far back a restore can go)",
 				),
 			backup && renderVerification(store.last_verification),
 		),

@@ -1,5 +1,6 @@
 // The throughput and size of many streams at once, for the stream list and the pipeline view.
 import { call, nodeTime, type Session } from "./api";
+import { recordWrites } from "./history";
 import { may } from "./may";
 import { type Rotation, rotation } from "./rotation";
 import type { ShardHeat, StreamInfo, StreamLoad } from "./types";
@@ -25,19 +26,22 @@ const QUIET_BYTES_PER_S = 1049;
 const MINUTE_MS = 60000;
 const HOUR_MS = 3600000;
 
-async function requestRate(name: string, signal: AbortSignal): Promise<WriteRate> {
-  const { shards } = await call<StreamLoad>("stream_load", { name }, signal);
-  if (!shards.some((s) => s.known)) throw new Error("no shard has reported its load");
+/** Returns a stream's write rate and records it for the live charts. Returns null if unknown. */
+export function sampleRate(session: Session, name: string, load: StreamLoad): WriteRate | null {
+  const { shards } = load;
+  if (!shards.some((s) => s.known)) return null;
   const sum = (field: Extract<keyof ShardHeat, `${string}_per_s`>): number =>
     shards.reduce((n, s) => n + (s.heat?.[field] ?? 0), 0);
   const throttled = sum("refused_records_per_s");
-  return {
+  const rate = {
     bytes: Math.max(0, sum("bytes_per_s") - sum("refused_bytes_per_s")),
     records: Math.max(0, sum("records_per_s") - throttled),
     throttled,
     shards: shards.length,
     quiet: shards.filter((s) => !s.heat).length,
   };
+  recordWrites(session, name, rate);
+  return rate;
 }
 
 type MinuteRates = Map<string, { bytes: number; records: number }>;
@@ -64,6 +68,11 @@ async function requestLastMinute(names: string[], signal: AbortSignal): Promise<
  * quiet shards do not report.
  */
 export function writeRates(session: Session): Rotation<WriteRate> {
+  const requestRate = async (name: string, signal: AbortSignal): Promise<WriteRate> => {
+    const rate = sampleRate(session, name, await call<StreamLoad>("stream_load", { name }, signal));
+    if (rate === null) throw new Error("no shard has reported its load");
+    return rate;
+  };
   const rates = rotation(LOADS_PER_POLL, requestRate, (r) => 1 + r.shards / SHARDS_PER_COST);
   let lastMinute: MinuteRates = new Map();
   let historyAt = -Infinity;

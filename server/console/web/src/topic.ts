@@ -19,8 +19,9 @@ export const isCompactionDeferred = (s: StreamInfo): boolean =>
   !s.topic.configs.some((c) => c.key === "sluice.compaction");
 
 const DEFERRED_NOTE =
-  "Not started, because the policy was set below feature level 15. To start it, upgrade the " +
-  "stream's readers, and at level 15 edit and save cleanup.policy below.";
+  "Not started, because the policy was set before the cluster supported compaction. To start it, " +
+  "upgrade the stream's readers and all nodes (to feature level 15 or later). Then edit and save " +
+  "cleanup.policy below.";
 
 /** Like formatRetention(), without rounding. */
 export const formatExactRetention = (s: StreamInfo): string =>

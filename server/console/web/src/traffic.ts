@@ -1,8 +1,10 @@
-// Charts of stream writes and reads, from the cluster's metric history (request `metrics`).
-import { call, nodeTime } from "./api";
+// Charts of stream writes and reads, from the cluster's metric history (request `metrics`) or,
+// for the period "Live", from the samples in history.ts.
+import { call, nodeTime, type Session } from "./api";
 import { chart, type Line } from "./chart";
-import { h } from "./dom";
+import { fill, h } from "./dom";
 import { bytes, number } from "./format";
+import { pointsOf, writesOf } from "./history";
 import { type Page, poll } from "./live";
 import { errorBanner } from "./parts";
 
@@ -10,7 +12,10 @@ interface Rows {
   rows: { from_ms: number; sum: number }[];
 }
 
+const LIVE = 0;
+const LIVE_MINUTES = 3; // a shorter history is not worth a chart
 const spans: [number, string][] = [
+  [LIVE, "Live"],
   [0.25, "15 minutes"],
   [1, "1 hour"],
   [3, "3 hours"],
@@ -31,7 +36,7 @@ async function history(
   streams: string[],
   hours: number,
   signal: AbortSignal,
-): Promise<{ times: number[]; rates: (number | null)[][] }> {
+): Promise<{ times: number[]; rates: number[][] }> {
   // The finest resolution that is retained for this span.
   const period = hours <= 3 ? 60 : hours <= 48 ? 300 : 3600;
   const to = Math.floor(nodeTime() / 1000 / period) * period; // whole periods
@@ -59,45 +64,78 @@ async function history(
     }
   });
   // Nodes report once a minute, so the last minute is incomplete and is omitted.
-  return {
-    times,
-    rates: rates.map((r) => r.map((v, i) => (period === 60 && i === n - 1 ? null : v))),
-  };
+  const end = period === 60 ? n - 1 : n;
+  return { times: times.slice(0, end), rates: rates.map((r) => r.slice(0, end)) };
 }
 
-export function traffic(streams: (signal: AbortSignal) => Promise<string[]>, about = ""): Page {
+/** Returns the shortest span that suits the traffic of the last hour, given by the minute. */
+function chooseSpan(rates: number[][]): number {
+  const quietBefore = (minutes: number): boolean =>
+    rates.every((r) => r.slice(0, -minutes).every((v) => v === 0));
+  return quietBefore(LIVE_MINUTES) ? LIVE : quietBefore(14) ? 0.25 : 1;
+}
+
+/** Charts one stream or, if `stream` is "", the cluster, whose history is the sum of `streams`. */
+export function traffic(
+  session: Session,
+  stream: string,
+  streams = (_: AbortSignal): Promise<string[]> => Promise.resolve([stream]),
+): Page {
   const errorView = errorBanner();
-  const empty = "No activity in this period. Metrics are updated once a minute.";
+  const empty = "No traffic was reported in this period.";
   const volume = chart("Bytes per second", bytes, { binary: true, empty });
   const records = chart("Records per second", number, { empty });
+  const about = h("span.quiet");
   const span = h(
     "select",
     { name: "span", onchange: () => restart() },
     spans.map(([n, t]) => h("option", { value: n, selected: n === 1 }, t)),
   );
-  let close = (): void => undefined;
-  const restart = (): void => {
-    close();
-    close = poll(
-      15000,
-      async (signal) => {
-        const { times, rates } = await history(await streams(signal), Number(span.value), signal);
-        const line = (name: string, color: string, i: number): Line => ({
-          name,
-          color,
-          values: rates[i]!,
-        });
-        volume.show(times, [line("written", "--accent", 0), line("read", "--second", 1)]);
-        records.show(times, [
-          line("written", "--accent", 2),
-          line("read", "--second", 3),
-          line("throttled", "--bad", 4),
-        ]);
-      },
-      errorView.show,
-    );
+  const showLive = async (): Promise<void> => {
+    const samples = writesOf(session, stream);
+    const points = pointsOf(samples);
+    if (points.length === 0) return;
+    const times = points.map((p) => p.ms / 1000);
+    const line = (name: string, color: string, field: "bytes" | "records" | "throttled"): Line => ({
+      name,
+      color,
+      values: points.map((p) => samples[p.i]?.[field] ?? null),
+    });
+    const throttled = stream ? [line("throttled", "--bad", "throttled")] : [];
+    volume.show(times, [line("written", "--accent", "bytes")]);
+    records.show(times, [line("written", "--accent", "records"), ...throttled]);
+    const scope = stream ? "Rates below 1 record/s show as 0." : "Includes internal streams.";
+    fill(about, `Writes seen by this tab, smoothed. ${scope}`);
   };
-  restart();
+  let automatic = false; // the next history decides the span
+  const showHistory = async (signal: AbortSignal): Promise<void> => {
+    const { times, rates } = await history(await streams(signal), Number(span.value), signal);
+    if (automatic) {
+      automatic = false;
+      span.value = String(chooseSpan(rates));
+      if (span.value !== "1") return restart();
+    }
+    const line = (name: string, color: string, i: number): Line => ({
+      name,
+      color,
+      values: rates[i]!,
+    });
+    volume.show(times, [line("written", "--accent", 0), line("read", "--second", 1)]);
+    records.show(times, [
+      line("written", "--accent", 2),
+      line("read", "--second", 3),
+      line("throttled", "--bad", 4),
+    ]);
+    fill(about, "Choose Live for the last two minutes.", !stream && " Excludes internal streams.");
+  };
+  let close = (): void => undefined;
+  const restart = (choose = false): void => {
+    close();
+    automatic = choose;
+    const live = Number(span.value) === LIVE;
+    close = poll(live ? 2000 : 15000, live ? showLive : showHistory, errorView.show);
+  };
+  restart(true);
   return {
     element: h(
       "div",
@@ -107,7 +145,7 @@ export function traffic(streams: (signal: AbortSignal) => Promise<string[]>, abo
         {},
         h("h2", {}, "Traffic"),
         h("label.line", {}, "Period", span),
-        about && h("span.quiet", {}, about),
+        about,
       ),
       errorView.element,
       h("div.cards.two", {}, volume.element, records.element),

@@ -23,7 +23,7 @@ function confirmDeletion(k: Kind, j: Job, status: JobStatus): Promise<boolean> {
   const direct = k.noun === "delivery" && j.stream === "";
   const unwritten = direct && status.lag_known ? status.records_behind : 0;
   const forceLabel = direct
-    ? "Force: discard direct puts that are not written yet"
+    ? "Force: discard the records that it has not delivered yet"
     : k.noun === "function" && "Force: delete it even if mappings or deliveries call it";
   return confirmAction({
     title: `Delete ${k.noun} ${j.name}?`,

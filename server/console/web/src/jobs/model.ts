@@ -115,7 +115,7 @@ export const kinds: Kind[] = [
     kind: "DELIVERY",
     path: "deliveries",
     action: "firehose:ListDeliveryStreams",
-    about: "Write streams to object stores, databases and HTTP endpoints.",
+    about: "A delivery copies a stream to files, an object store, a database or an HTTP endpoint.",
     basic: ["from", "start", "to", "connection", "every", "dead-letter"],
   },
   {
@@ -124,7 +124,7 @@ export const kinds: Kind[] = [
     kind: "FUNCTION",
     path: "functions",
     action: "lambda:ListFunctions",
-    about: "Code that runs on workers, or an HTTP endpoint that they call.",
+    about: "A function is your code or HTTP endpoint. Create a mapping to send it records.",
     basic: ["runtime", "handler", "http"],
   },
   {
@@ -133,7 +133,7 @@ export const kinds: Kind[] = [
     kind: "MAPPING",
     path: "mappings",
     action: "lambda:ListEventSourceMappings",
-    about: "Invoke a function with batches of records from a stream.",
+    about: "A mapping reads a stream and calls a function with each batch of records.",
     basic: ["from", "start", "function", "batch", "retries", "dead-letter"],
   },
   {
@@ -142,7 +142,7 @@ export const kinds: Kind[] = [
     kind: "QUERY",
     path: "queries",
     action: "kinesisanalytics:ListApplications",
-    about: "Continuous SQL queries, which process records as they arrive.",
+    about: "A query runs SQL on records as they arrive, and writes the results to a stream.",
     basic: ["start", "dead-letter"],
   },
 ];

@@ -6,13 +6,17 @@ import { allRoles, allUsersAndPolicies } from "../lists";
 import { type Page, poll } from "../live";
 import { may } from "../may";
 import type { Where } from "../pages";
-import { card, form, table, tag, errorBanner } from "../parts";
+import { card, form, table, tag, errorBanner, intro } from "../parts";
 import { allowedOperations, iamPage } from "./access_iam";
 import { mechanismOf } from "./access_kafka";
 import { policy, policyForm } from "./access_policy";
 import { createProviderForm, providerArns, providerKind, providerTable } from "./access_provider";
 import { createRoleForm, type Role, roleKind, roleTable } from "./access_role";
 import { type User, user } from "./access_user";
+
+const ABOUT =
+  "Users sign in with a key or certificate, and roles give temporary access to people and jobs. " +
+  "The policies attached to a user or role decide what it may do.";
 
 interface Policy {
   name: string;
@@ -182,7 +186,7 @@ export function access(where: Where): Page {
     element: h(
       "div",
       {},
-      h("div.head", {}, h("h1", {}, "Access")),
+      h("div.head", {}, h("h1", {}, "Access"), intro(ABOUT)),
       errorView.element,
       createForms,
       iamForms,

@@ -76,7 +76,7 @@ export function createProviderForm(): HTMLElement {
 }
 
 function describeSignIn(p: Provider): Child {
-  if (p.sign_in_client === "") return h("p.empty", {}, "People need a sign-in client to sign in.");
+  if (p.sign_in_client === "") return h("p.empty", {}, "To let people sign in, set a sign-in client.");
   const uris = [location.origin, "http://127.0.0.1"].map((o) => o + callbackPath(p.arn));
   return [
     h("p", {}, `Client: ${p.sign_in_client}`, p.has_secret && ", with a secret"),

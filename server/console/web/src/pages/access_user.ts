@@ -59,7 +59,7 @@ const jobsCard = ({ jobs, unlisted_jobs }: Change): HTMLElement | false =>
     h("h2", {}, "Jobs that this person created or last updated"),
     h("p", {}, "Those that run as a role or as another user continue."),
     jobs.map((job) => h("div", {}, h("code", {}, job))),
-    unlisted_jobs > 0 && h("p.quiet", {}, `${unlisted_jobs} that you may not describe`),
+    unlisted_jobs > 0 && h("p.quiet", {}, `${unlisted_jobs} that you may not view`),
   );
 
 export function user(where: Where, name: string): Page {

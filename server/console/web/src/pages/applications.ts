@@ -9,8 +9,16 @@ import { allStreams, describeApplication } from "../lists";
 import { type Page, poll } from "../live";
 import { may } from "../may";
 import type { Where } from "../pages";
-import { card, figure, table, tag, errorBanner } from "../parts";
+import { card, figure, table, tag, errorBanner, caption, intro } from "../parts";
 import { kafkaGroup, kafkaGroupsCard } from "./kafka_groups";
+
+const ABOUT =
+  "An application is a group of consumers that share the shards of a stream and save their " +
+  "position in the cluster. Kafka's consumer groups also appear here. Lag is what they have not " +
+  "processed yet.";
+const LEASE_HELP =
+  "A lease assigns a shard to one consumer instance. If that instance stops, another one " +
+  "continues from the last saved position.";
 
 interface Lease {
   id: { stream: string; shard: number };
@@ -125,6 +133,7 @@ function detail(name: string, where: Where): Page {
             a.leases,
             "No shards have been read yet.",
           ),
+          caption(LEASE_HELP),
         ),
       );
     },
@@ -190,13 +199,13 @@ export function applications(where: Where): Page {
               },
               { name: "Streams", cell: (a: Application) => a.streams.join(", ") },
               {
-                name: "Instances",
+                name: "Running instances",
                 cell: (a: Application) => a.workers.length || tag("none", "warn"),
               },
               { name: "Lag", cell: lag },
             ],
             all,
-            "No applications yet.",
+            "No applications yet. Start one with 'sluice consume APPLICATION STREAM'.",
           ),
         shown.length < own.length &&
           h("p.quiet", {}, "Other applications: ", own.filter((n) => !shown.includes(n)).join(", ")),
@@ -212,7 +221,7 @@ export function applications(where: Where): Page {
         "div.head",
         {},
         h("h1", {}, "Applications"),
-        h("span.quiet", {}, "Consumer groups and their lag."),
+        intro(ABOUT),
       ),
       errorView.element,
       body,

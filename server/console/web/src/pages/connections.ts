@@ -11,7 +11,11 @@ import { refreshablePoll } from "../jobs/refresh";
 import type { Page } from "../live";
 import { may, mayCreate } from "../may";
 import type { Where } from "../pages";
-import { errorBanner, table, tag } from "../parts";
+import { errorBanner, table, tag, intro } from "../parts";
+
+const ABOUT =
+  "A connection holds the address and credentials of an external system, such as a database. " +
+  "Jobs refer to it by name.";
 
 const address = (c: Connection) => [
   h("code.wrap", {}, c.address),
@@ -80,12 +84,11 @@ function list(where: Where): Page {
     },
     errorView.show,
   );
-  const about = h("span.quiet", {}, "Addresses and credentials of external systems.");
   return {
     element: h(
       "div",
       {},
-      h("div.head", {}, h("h1", {}, "Connections"), about, h("span.grow"), create),
+      h("div.head", {}, h("h1", {}, "Connections"), h("span.grow"), create, intro(ABOUT)),
       errorView.element,
       tester.element,
       body,

@@ -11,7 +11,11 @@ import { findDestinations, replay } from "../jobs/replay";
 import { type Page, poll } from "../live";
 import { may } from "../may";
 import type { Where } from "../pages";
-import { type Column, errorBanner, form, table, tag } from "../parts";
+import { type Column, errorBanner, form, table, tag, intro } from "../parts";
+
+const ABOUT =
+  "A job can save the records that it fails to process in a dead-letter stream. Read their " +
+  "errors here, fix the cause, and replay them.";
 
 const STEP = { letters: 200, reads: 50 }; // limits of one click on "Load more"
 const HELD_MAX = { letters: 5000, bytes: 128 << 20 };
@@ -241,12 +245,7 @@ export function deadLetters(where: Where): Page {
     element: h(
       "div",
       {},
-      h(
-        "div.head",
-        {},
-        h("h1", {}, "Dead letters"),
-        h("span.quiet", {}, "Records that jobs failed to process, with their errors."),
-      ),
+      h("div.head", {}, h("h1", {}, "Dead letters"), intro(ABOUT)),
       errorView.element,
       body,
       form(

@@ -20,10 +20,14 @@ import type { PageKind, Where } from "../pages";
 import {
   type JobStatus, lagFigure, lagText, reason, type ShardStatus, shardTag, stateTag, statuses,
 } from "../job_status";
-import { figure, table, errorBanner } from "../parts";
+import { figure, table, errorBanner, intro } from "../parts";
 import { type Sampled, samples } from "../samples";
 import { connections } from "./connections";
 import { deadLetters } from "./dead_letters";
+
+const WAIT_HELP =
+  "A query writes the result of a time window once it has read all shards past the end of that " +
+  "window, so some waiting is normal.";
 
 interface Line { time_ms: number; worker: string; text: string }
 /** `locked` is the reason if the key of a source makes the log unreadable. */
@@ -46,9 +50,10 @@ function settingsCard(j: Job): HTMLElement {
   const columns = [
     {
       name: "Setting",
-      cell: (s: Setting) => h("span", { title: `--${s.option}: ${s.help}` }, labelOf(s.option)),
+      cell: (s: Setting) => h("span", { title: `--${s.option}` }, labelOf(s.option)),
     },
     { name: "Value", cell: value },
+    { name: "Meaning", cell: (s: Setting) => h("span.quiet", {}, s.help) },
   ];
   return h("section.card.wide", {}, h("h2", {}, "Settings"), table(columns, j.settings, "None."));
 }
@@ -120,31 +125,42 @@ function figures(k: Kind, status: JobStatus): Child {
     "div.figures",
     {},
     figure(number(c.records_in), reads ? "records read" : "invocations"),
-    reads && figure(number(c.records_out), `written, ${bytes(c.bytes_out)}`),
+    reads && figure(number(c.records_out), `written (${bytes(c.bytes_out)})`),
     reads && lagFigure(status),
     figure(number(c.records_failed), "failed"),
-    k.kind === "QUERY" && figure(number(c.records_processed), "processed"),
-    k.kind === "QUERY" && figure(number(c.records_late), "late"),
-    k.kind === "QUERY" && figure(bytes(status.state_bytes ?? 0), "state"),
-    reads && k.kind !== "QUERY" && figure(number(c.records_dropped), "filtered"),
-    k.kind === "DELIVERY" && figure(number(c.records_duplicate), "duplicates"),
-    k.kind === "DELIVERY" && figure(number(c.records_skipped), "skipped"),
-    figure(number(c.records_expired), "expired unread"),
-    (c.records_absent ?? 0) > 0 && figure(number(c.records_absent ?? 0), "compacted unread"),
+    k.kind === "QUERY" && figure(number(c.records_processed), "processed without error"),
+    k.kind === "QUERY" && figure(number(c.records_late), "too late for their window"),
+    k.kind === "QUERY" && figure(bytes(status.state_bytes ?? 0), "of intermediate results"),
+    reads && k.kind !== "QUERY" && figure(number(c.records_dropped), "removed by a filter"),
+    k.kind === "DELIVERY" && figure(number(c.records_duplicate), "already at the destination"),
+    k.kind === "DELIVERY" && figure(number(c.records_skipped), "skipped by a user"),
+    figure(number(c.records_expired), "expired unprocessed"),
+    (c.records_absent ?? 0) > 0 &&
+      figure(number(c.records_absent ?? 0), "aborted or compacted away"),
     figure(number(c.retries), "retries"),
   );
 }
 
+const nextResultCard = (status: JobStatus): HTMLElement =>
+  h(
+    "details.card.wide",
+    {},
+    h("summary", {}, "When is the next result written?"),
+    h("p", {}, WAIT_HELP),
+    h("p", {}, h("b", {}, "Now: "), status.waits_for || "the query reports no pending window."),
+  );
+
 const shardColumns = (job: JobStatus) => [
   {
     name: "Stream",
-    cell: (s: ShardStatus) => (isInternal(s.stream) ? h("span.quiet", {}, "internal") : s.stream),
+    cell: (s: ShardStatus) =>
+      isInternal(s.stream) ? h("span.quiet", {}, "the job's internal stream") : s.stream,
   },
   { name: "Shard", cell: (s: ShardStatus) => s.shard, number: true },
-  { name: "State", cell: (s: ShardStatus) => (job.state === "PAUSED" ? stateTag(job) : shardTag(s)) },
+  { name: "State", cell: (s: ShardStatus) => shardTag(job, s) },
   { name: "Worker", cell: (s: ShardStatus) => s.report?.worker ?? "" },
-  { name: "Records", cell: (s: ShardStatus) => number(s.report?.records_in ?? 0), number: true },
-  { name: "Reported", cell: (s: ShardStatus) => (s.report ? ago(s.report.told_ms) : "") },
+  { name: "Read", cell: (s: ShardStatus) => number(s.report?.records_in ?? 0), number: true },
+  { name: "Last report", cell: (s: ShardStatus) => (s.report ? ago(s.report.told_ms) : "") },
 ];
 
 function detail(k: Kind, name: string, where: Where): Page {
@@ -185,7 +201,6 @@ function detail(k: Kind, name: string, where: Where): Page {
       update(
         summary,
         reason(status),
-        Boolean(status.waits_for) && h("p", {}, h("b", {}, "Waiting: "), status.waits_for ?? ""),
         Boolean(status.notice) && h("p", {}, h("b", {}, "Notice: "), status.notice ?? ""),
         ...edits,
         figures(k, status),
@@ -195,6 +210,7 @@ function detail(k: Kind, name: string, where: Where): Page {
         h(
           "div.cards",
           {},
+          j.query && status.counts && nextResultCard(status),
           j.query && h("section.card.wide", {}, h("h2", {}, "Statements"), h("pre", {}, j.query.text)),
           k.kind !== "FUNCTION" && h(
             "section.card.wide",
@@ -205,7 +221,7 @@ function detail(k: Kind, name: string, where: Where): Page {
               status.by_shard
                 .filter((s) => s.state !== "NO_SHARD")
                 .sort((a, b) => a.stream.localeCompare(b.stream) || a.shard - b.shard),
-              status.counts ? "No worker has started this job yet." : "Unknown.",
+              status.counts ? "No worker has started this job yet." : "The job's progress is unknown.",
             ),
           ),
           settingsCard(j),
@@ -282,8 +298,7 @@ function list(k: Kind, where: Where): Page {
     },
     errorView.show,
   );
-  const about = h("span.quiet", {}, k.about);
-  const head = h("div.head", {}, h("h1", {}, k.many), about, h("span.grow"), create);
+  const head = h("div.head", {}, h("h1", {}, k.many), h("span.grow"), create, intro(k.about));
   return { element: h("div", {}, head, errorView.element, takeNotices(), body), close };
 }
 

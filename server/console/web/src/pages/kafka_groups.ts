@@ -123,7 +123,7 @@ function renderGroup(g: Group): Child {
       h("h2", {}, "Partitions"),
       table(partitionColumns, partitions.slice(0, ROWS_MAX), "No offsets are committed."),
       partitions.length > ROWS_MAX &&
-        h("p.quiet", {}, `The ${ROWS_MAX} of ${number(partitions.length)} with the most lag.`),
+        h("p.quiet", {}, `Showing ${ROWS_MAX} of ${number(partitions.length)}, by highest lag.`),
     ),
     card("Members", table(memberColumns, g.members, "No members.")),
   ];

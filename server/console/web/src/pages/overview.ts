@@ -1,7 +1,7 @@
 // The Overview page: cluster health, nodes, and recovery in progress.
 import { ApiError, call } from "../api";
 import { allStreams } from "../lists";
-import { cluster, consoleOf, subscribe } from "../cluster";
+import { cluster, clusterWrites, consoleOf, subscribe } from "../cluster";
 import { type ClusterCheck, checkCard, checkVerdict, type Verdict } from "../cluster_check";
 import { type Child, h, update } from "../dom";
 import { events, timeline, type TimelineEvent } from "../events";
@@ -9,12 +9,17 @@ import { bytes, duration, number, plural } from "../format";
 import { type Page, poll } from "../live";
 import { may as allowed } from "../may";
 import type { Where } from "../pages";
-import { type Column, figure, table, tag, errorBanner } from "../parts";
+import { type Column, figure, table, tag, errorBanner, caption } from "../parts";
 import { monitor } from "../pipeline/monitor";
 import { recordErrors, type StuckJob, stuckJobs } from "../pipeline/record_errors";
 import { storeCard } from "../store";
 import { traffic } from "../traffic";
 import type { ClusterStatus, NodeInfo, ShardInfo, StreamInfo, StreamLoad } from "../types";
+
+const NODES_HELP =
+  "Streams are divided into shards. Each copy of a shard is a replica, and one replica leads the " +
+  "shard by accepting its writes. The controller leader manages streams, users and jobs.";
+const DRAIN_HELP = " Draining a node moves its replicas to other nodes, so that you can remove it.";
 
 const STREAMS_MAX = 100; // in the charts
 // Streams checked for events and degraded shards; those with the most shards first.
@@ -58,7 +63,7 @@ function evaluateHealth(s: ClusterStatus, check: ClusterCheck | null, stuck: num
       text: `The disk of ${names(low)} is almost full`,
       more: "Free up disk space or add a node.",
     };
-  const healthy = "Every shard has a leader and all its replicas.";
+  const healthy = "All streams are available, and no replica is missing.";
   return stuck > 0
     ? {
         kind: "warn",
@@ -181,23 +186,21 @@ interface Known {
   degraded: DegradedShards[];
 }
 
+/** Returns the summary and the details, between which the page shows the traffic. */
 function body(
   s: ClusterStatus,
   own: number,
   nodeAction: NodeAction,
   { check: latest, stuck, degraded }: Known,
   errors: Child,
-): HTMLElement {
+): [Child, Child] {
   const check = cluster.lost || cluster.error ? null : (latest ?? null);
   const v = evaluateHealth(s, check, stuck.length);
   const notes = [...s.nodes.filter((n) => n.catch_up_bytes > 0).map(catchUp), ...s.notes];
-  const sum = (f: "bytes_per_s" | "records_per_s"): number =>
-    s.nodes.reduce((n, x) => n + (x[f] ?? 0), 0);
-  return h(
-    "div",
-    {},
+  const writes = clusterWrites(s);
+  const summary = [
     h(`div.verdict.${v.kind}`, { role: "status" }, h("b", {}, v.text), h("span", {}, v.more)),
-    check && checkCard(check),
+    check && checkCard(check, s.nodes.length),
     notes.length > 0 &&
       h(
         "section.card.spaced",
@@ -223,18 +226,15 @@ function body(
     h(
       "div.figures",
       {},
-      figure(
-        `${bytes(sum("bytes_per_s"))}/s`,
-        `written, ${plural(sum("records_per_s"), "record")}/s (including jobs)`,
-      ),
+      figure(`${bytes(writes.bytes)}/s`, `written, in ${plural(writes.records, "record")}/s`),
       figure(
         `${s.nodes.filter((n) => n.state !== "DEAD").length} of ${s.nodes.length}`,
         "nodes up",
       ),
       figure(number(s.streams), s.streams === 1 ? "stream" : "streams"),
-      figure(number(s.shards), `${s.shards === 1 ? "shard" : "shards"} (including internal)`),
-      figure(number(s.shards_without_leader), "leaderless"),
-      figure(number(s.under_replicated), "under-replicated"),
+      figure(number(s.shards), `${s.shards === 1 ? "shard" : "shards"}, including internal ones`),
+      figure(number(s.shards_without_leader), "shards without a leader"),
+      figure(number(s.under_replicated), "shards that lack a replica"),
     ),
     s.streams === 0 &&
       h(
@@ -245,15 +245,18 @@ function body(
           "p",
           {},
           h("a", { href: "#/streams" }, "Create a stream"),
-          ", then write to it from its page, the command line or any Kinesis client.",
+          ", then write to it from its page, the command line or any Kinesis or Kafka client.",
         ),
         h("pre", {}, 'sluice stream create orders --shards 4\necho "hello" | sluice put orders'),
       ),
+  ];
+  const details = [
     h(
       "section.card.spaced",
       {},
       h("h2", {}, "Nodes"),
       table(columns(s, own, nodeAction), s.nodes, "No nodes yet."),
+      caption(NODES_HELP + (nodeAction && s.nodes.length > 1 ? DRAIN_HELP : "")),
     ),
     errors,
     s.shards_without_leader + s.under_replicated > 0 &&
@@ -269,14 +272,15 @@ function body(
               cell: (u: DegradedShards) =>
                 h("a", { href: `#/streams/${encodeURIComponent(u.stream)}` }, u.stream),
             },
-            { name: "Leaderless", cell: (u) => few(u.leaderless) || "–" },
-            { name: "Under-replicated", cell: (u) => few(u.underReplicated) || "–" },
+            { name: "Without a leader", cell: (u) => few(u.leaderless) || "–" },
+            { name: "Lacking a replica", cell: (u) => few(u.underReplicated) || "–" },
           ],
           degraded,
           "",
         ),
       ),
-  );
+  ];
+  return [summary, details];
 }
 
 /**
@@ -316,6 +320,7 @@ const eventsOf = async (streams: StreamInfo[], signal: AbortSignal): Promise<Tim
 
 export function overview(where: Where): Page {
   const content = h("div", {}, h("p.quiet", {}, "Loading…"));
+  const lower = h("div");
   const past = h("div");
   const known: Known = { check: undefined, stuck: [], degraded: [] };
   let scaled: TimelineEvent[] = [];
@@ -328,7 +333,9 @@ export function overview(where: Where): Page {
     if (!cluster.status || known.check === undefined) return;
     known.stuck = stuckJobs(jobs);
     const errors = recordErrors(jobs);
-    update(content, body(cluster.status, where.session.node, nodeAction, known, errors));
+    const [summary, details] = body(cluster.status, where.session.node, nodeAction, known, errors);
+    update(content, summary);
+    update(lower, details);
   };
   const errorView = errorBanner();
   const change = async (n: NodeInfo, kind: "DRAIN" | "UNDRAIN"): Promise<void> => {
@@ -358,9 +365,8 @@ export function overview(where: Where): Page {
   const may = where.session.may;
   const charts =
     may["kinesis:ListStreams"] && may["cloudwatch:GetMetricData"]
-      ? traffic(
-          async (signal) => (await largest(signal)).slice(0, STREAMS_MAX).map((s) => s.name),
-          "Excludes the internal streams of jobs.",
+      ? traffic(where.session, "", async (signal) =>
+          (await largest(signal)).slice(0, STREAMS_MAX).map((s) => s.name),
         )
       : null;
   const logError = (e: ApiError | null): void => {
@@ -416,11 +422,12 @@ export function overview(where: Where): Page {
     element: h(
       "div",
       {},
-      h("div.head", {}, h("h1", {}, "Cluster")),
+      h("div.head", {}, h("h1", {}, "Cluster overview")),
       errorView.element,
       content,
-      store?.element,
       charts?.element,
+      lower,
+      store?.element,
       past,
     ),
     close(): void {

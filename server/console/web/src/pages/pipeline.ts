@@ -3,7 +3,7 @@ import { type Child, h, update } from "../dom";
 import { number } from "../format";
 import type { Page } from "../live";
 import type { Where } from "../pages";
-import { errorBanner, table } from "../parts";
+import { errorBanner, table, intro } from "../parts";
 import { diagram } from "../pipeline/diagram";
 import {
   type Edge,
@@ -16,6 +16,9 @@ import {
 } from "../pipeline/graph";
 import { hasProblem, type Health, healthColumns, healthOf, linkedName } from "../pipeline/health";
 import { monitor } from "../pipeline/monitor";
+
+const ABOUT =
+  "Records flow from streams through jobs to their destinations. Select an item for its details.";
 
 const POLL_MS = 3000;
 const BACKGROUND_MS = 30000; // for the jobs that are not shown
@@ -169,6 +172,7 @@ export function pipeline(where: Where): Page {
         h("label.line", {}, "Filter", filter),
         h("label.line", {}, onlyProblems, "Problems only"),
         h("label.line", {}, "View", view),
+        intro(ABOUT),
       ),
       errorView.element,
       h("section.card.spaced.pipeline", {}, status, graphPanel, tableView),

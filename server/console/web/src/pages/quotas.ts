@@ -5,13 +5,20 @@ import { bytes, number } from "../format";
 import { type Page, poll } from "../live";
 import { may } from "../may";
 import type { Where } from "../pages";
-import { card, errorBanner, form, table, tag } from "../parts";
+import { card, errorBanner, form, table, tag, caption, intro } from "../parts";
+
+const ABOUT = "A quota limits the traffic, connections, shards or storage of a user or an account.";
+const POOLS_HELP =
+  "A pool is a limited resource, such as memory for requests, that Sluice divides among users " +
+  "automatically. Refusals count the requests that found the pool, or their user's share, full.";
+const FORM_HELP =
+  "Leave a field empty to use the default quota, or enter 'unlimited' for no limit.";
 
 const MIB = 2 ** 20;
 const UNLIMITED = -1;
 const kinds = [
-  { key: "bytes_in", name: "In/s", label: "In (MiB/s)", unit: MIB },
-  { key: "bytes_out", name: "Out/s", label: "Out (MiB/s)", unit: MIB },
+  { key: "bytes_in", name: "Written/s", label: "Write (MiB/s)", unit: MIB },
+  { key: "bytes_out", name: "Read/s", label: "Read (MiB/s)", unit: MIB },
   { key: "connections", name: "Connections", label: "Connections", unit: 1 },
   { key: "shards", name: "Shards", label: "Shards", unit: 1 },
   { key: "stored_bytes", name: "Stored", label: "Stored (MiB)", unit: MIB },
@@ -93,7 +100,7 @@ const usageTable = (rows: Row[], edit: ((row: Row) => void) | false): HTMLElemen
       {
         name: "State",
         cell: (r) =>
-          r.refusing_puts ? tag("refusing puts", "bad") : r.throttled && tag("throttled", "warn"),
+          r.refusing_puts ? tag("writes refused", "bad") : r.throttled && tag("throttled", "warn"),
       },
       { name: "", cell: (r) => edit && h("button", { onclick: () => edit(r) }, "Edit") },
     ],
@@ -161,7 +168,7 @@ function editor(row: Row, isNew: boolean, done: () => void): HTMLElement {
       fields.map((f) => h("label", {}, f.kind.label, f.input)),
       !isNew && h("button", { type: "button", onclick: done }, "Cancel"),
     ),
-    h("p.quiet", {}, 'The default applies where no value is set. "unlimited" overrides it.'),
+    caption(FORM_HELP),
   );
 }
 
@@ -183,9 +190,10 @@ export function quotas(where: Where): Page {
       usage,
       usageTable(mergeRows(list.quotas, activity), mayEdit === true && edit),
       h(
-        "p.quiet",
+        "p.quiet.caption",
         {},
-        "Rates and connections are those of each row's busiest node.",
+        "Quotas on traffic and connections apply per node, so each row shows its busiest node.",
+        !where.session.auth && " Neither is counted while authentication is off.",
         list.sizes_incomplete && " Some shards have not reported their size.",
         activity.truncated && " The least active users are omitted.",
         activity.missing_nodes.map((n) => ` Node ${n} did not reply.`),
@@ -204,11 +212,11 @@ export function quotas(where: Where): Page {
     element: h(
       "div",
       {},
-      h("div.head", {}, h("h1", {}, "Quotas")),
+      h("div.head", {}, h("h1", {}, "Quotas"), intro(ABOUT)),
       errorView.element,
       h("section.card.spaced", {}, h("h2", {}, "Users and accounts"), usage),
       editing,
-      card("Shared pools", pools),
+      card("Shared pools", caption(POOLS_HELP), pools),
     ),
     close: () => close(),
   };

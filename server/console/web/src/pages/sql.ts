@@ -7,8 +7,12 @@ import { allJobs, jobChange, kinds, runStatement } from "../jobs/model";
 import { type Page, poll } from "../live";
 import { may, mayCreate } from "../may";
 import type { Where } from "../pages";
-import { form, table } from "../parts";
+import { form, table, intro } from "../parts";
 import { allStreams } from "../lists";
+
+const ABOUT =
+  "Query the records that are stored now. Each stream is a table, and the fields of its JSON " +
+  "records are the columns.";
 
 interface StatementResult {
   columns: { name: string; type: string }[];
@@ -206,16 +210,7 @@ export function sql(where: Where): Page {
     element: h(
       "div",
       {},
-      h(
-        "div.head",
-        {},
-        h("h1", {}, "SQL"),
-        h(
-          "span.quiet",
-          {},
-          "Each stream is a table, and the fields of its JSON records are the columns.",
-        ),
-      ),
+      h("div.head", {}, h("h1", {}, "SQL"), intro(ABOUT)),
       noWorkerWarning,
       h(
         "form.card.spaced",

@@ -6,16 +6,21 @@ import { bytes, number, percent, plural, time } from "../format";
 import { type Page, poll } from "../live";
 import { may } from "../may";
 import type { Where } from "../pages";
-import { card, figure, table, tag, errorBanner } from "../parts";
+import { card, figure, table, tag, errorBanner, caption } from "../parts";
 import { streamFlows } from "../pipeline/stream_flows";
 import { records } from "../records";
 import { color, heat, legend, lineage, rangeBar } from "../shards";
 import { storeCard } from "../store";
+import { sampleRate } from "../stream_stats";
 import { formatRetention, isCompacted } from "../topic";
 import { traffic } from "../traffic";
 import type { ShardInfo, StreamInfo, StreamLoad } from "../types";
 import { kafkaGroupsCard } from "./kafka_groups";
 import { settings } from "./stream_settings";
+
+const LINEAGE_HELP =
+  "Time runs from top to bottom. A split or merge closes shards (gray) and opens new ones below " +
+  "them. A closed shard stays readable until its records expire.";
 
 const SHARDS_LISTED = 50;
 const KEYS_LISTED = 6;
@@ -26,10 +31,13 @@ function describeScaling(s: StreamInfo, load: StreamLoad): string {
   const peaks = load.peaks.filter((p) => p.day + PEAK_DAYS > load.today);
   const kib = Math.max(...peaks.map((p) => p.kib_per_s));
   const rate = Math.max(...peaks.map((p) => p.records_per_s));
+  const max = s.max_shards > 0 ? `, up to ${plural(s.max_shards, "open shard")}` : "";
   const peak =
-    peaks.length > 0 ? `${bytes(kib * 1024)}/s and ${number(rate)} records/s` : "none recorded";
-  const max = s.max_shards > 0 ? plural(s.max_shards, "open shard") : "none";
-  return `Peak sustained load of the last ${PEAK_DAYS} days: ${peak}. Maximum: ${max}.`;
+    peaks.length > 0
+      ? `Its highest sustained load in the last ${PEAK_DAYS} days was ${bytes(kib * 1024)}/s and ` +
+        `${number(rate)} records/s.`
+      : "No peak load is recorded yet.";
+  return `This stream splits and merges shards as its load changes${max}. ${peak}`;
 }
 
 /** Renders the fraction `part` as a bar with a percentage, colored by `shardLoad`. */
@@ -201,7 +209,7 @@ function shape(
                 : s.max_shards > 0 && open >= s.max_shards
                   ? "The stream has reached its maximum number of shards."
                   : "The stream will add shards automatically."
-              : "Split the hottest shards, or switch the stream to on-demand mode.",
+              : "Split the busiest shards, or switch the stream to on-demand mode.",
         ),
       ),
     h(
@@ -225,7 +233,7 @@ function shape(
           ? sum("records_per_s") / Math.max(1, open * load.shard_records_per_s)
           : undefined,
       ),
-      figure(`${number(refused)}/s`, "throttled"),
+      figure(`${number(refused)}/s`, "records throttled at the limit"),
       figure(open, open === 1 ? "open shard" : "open shards"),
     ),
   ];
@@ -239,6 +247,7 @@ function shape(
       s.on_demand && h("p", {}, describeScaling(s, load)),
       h("h2", {}, "Shard lineage"),
       lineage(s.shards, load.shards, Date.now(), width),
+      caption(LINEAGE_HELP),
       lineageTable(s),
     ),
     (hot.length > 0 || done.length > 0) &&
@@ -302,7 +311,7 @@ function shards(
     { request: "stream_reshard", message: { name, kind: "MERGE" } },
   ).then(([split, merge]) => Object.assign(actions, { split, merge }), errorView);
   const charts = where.session.may["cloudwatch:GetMetricData"]
-    ? traffic(() => Promise.resolve([name]))
+    ? traffic(where.session, name)
     : null;
   const store = storeCard(where.session, name);
   const groups = kafkaGroupsCard(where.session, name);
@@ -315,6 +324,7 @@ function shards(
       ]);
       const s = described.stream;
       onDescribed(s);
+      sampleRate(where.session, name, load);
       const merge = actions.merge && !s.by_partition;
       const [summary, details] = shape(
         s,
@@ -330,7 +340,7 @@ function shards(
   );
   const readers = [flows.element, groups.element];
   return {
-    element: h("div", {}, top, readers, body, store?.element, charts?.element),
+    element: h("div", {}, top, charts?.element, readers, body, store?.element),
     close(): void {
       close();
       flows.close();

@@ -77,7 +77,7 @@ export function settings(
     const setMaximum = (): void =>
       void change("stream_update", { name, set_max_shards: true, max_shards: Number(max.value) });
     const resetPeak = (): void => {
-      if (window.confirm("Shards that only the past load needed will be merged. Continue?"))
+      if (window.confirm("Forget the peak load? Shards that are no longer needed will be merged."))
         void change("stream_update", { name, reset_peak: true });
     };
     const setRetention = async (): Promise<void> => {

@@ -5,11 +5,15 @@ import { bytes, number, time } from "../format";
 import { allStreams } from "../lists";
 import { type Page, poll } from "../live";
 import type { Where } from "../pages";
-import { type Column, form, table, tag, errorBanner } from "../parts";
+import { type Column, form, table, tag, errorBanner, intro } from "../parts";
 import { estimateSizes, type WriteRate, writeRates } from "../stream_stats";
 import { formatRetention } from "../topic";
 import type { StreamInfo } from "../types";
 import { stream } from "./stream";
+
+const ABOUT =
+  "A stream stores records in shards, and Kafka clients see it as a topic. You choose the number " +
+  "of shards of a provisioned stream, while an on-demand stream adapts it to the load.";
 
 const POLL_MS = 5000;
 const SIZES_MS = 30000;
@@ -201,6 +205,6 @@ export function streams(where: Where): Page {
   if (!where.session.may["kinesis:ListStreams"])
     return { element: h("div", {}, head, create, byName()), close: () => undefined };
   const list = streamList(where.session);
-  head.append(h("span.grow"), list.filter);
+  head.append(h("span.grow"), list.filter, intro(ABOUT));
   return { element: h("div", {}, head, create, list.element), close: list.close };
 }

@@ -7,7 +7,13 @@ import { refreshablePoll } from "../jobs/refresh";
 import type { Page } from "../live";
 import { may } from "../may";
 import type { Where } from "../pages";
-import { card, type Column, errorBanner, table } from "../parts";
+import { card, type Column, errorBanner, table, intro } from "../parts";
+
+const ABOUT =
+  "Kafka producers use transactions to write to several partitions at once. Readers of committed " +
+  "records wait until an open transaction commits, aborts or times out.";
+const ABORT_EFFECT =
+  "This discards its records and offsets. Its producer gets an error, and may need a restart.";
 
 const POLL_MS = 2000;
 const ROWS_MAX = 100;
@@ -42,7 +48,7 @@ const columns: Column<Transaction>[] = [
   { name: "State", cell: (t) => t.state },
   { name: "Began", cell: (t) => (t.began_ms > 0 ? ago(t.began_ms) : "–") },
   { name: "Timeout", cell: (t) => duration(t.timeout_ms) },
-  { name: "Participants", cell: (t) => t.participant_count, number: true },
+  { name: "Shards and groups", cell: (t) => t.participant_count, number: true },
   { name: "User", cell: (t) => t.user || "–" },
 ];
 const participantColumns: Column<Participant>[] = [
@@ -60,7 +66,7 @@ const participantColumns: Column<Participant>[] = [
 const confirmAbort = ({ id, serial }: Transaction): Promise<boolean> =>
   confirmAction({
     title: `Abort transaction ${id}?`,
-    body: h("p", {}, "This discards its records and offsets, and fences its producer."),
+    body: h("p", {}, ABORT_EFFECT),
     action: "Abort",
     run: () => call("kafka_transaction_abort", { id, serial }),
   });
@@ -88,7 +94,7 @@ function renderNotes({ transactions, more, unavailable }: Transactions): Child {
         "p",
         { role: "alert" },
         `${plural(unavailable, "coordinator")} did not reply, so transactions may be missing. `,
-        "'sluice stream describe' names those that delay readers.",
+        "To find those that delay a stream's readers, run 'sluice stream describe'.",
       ),
     (more || transactions.length > ROWS_MAX) &&
       h("p.quiet", {}, "Run 'sluice transaction list' for the other transactions."),
@@ -110,11 +116,12 @@ export function transactions({ session, query }: Where): Page {
       update(
         body,
         h("section.card.spaced", {}, table([...columns, abort], rows, empty), renderNotes(reply)),
-        described && card("Participants", table(participantColumns, described.participants, "None.")),
+        described &&
+          card("Shards and groups", table(participantColumns, described.participants, "None.")),
       );
     },
     errorView.show,
   );
-  const head = h("div.head", {}, h("h1", {}, id || "Transactions"));
+  const head = h("div.head", {}, h("h1", {}, id || "Transactions"), intro(ABOUT));
   return { element: h("div", {}, head, errorView.element, body), close };
 }

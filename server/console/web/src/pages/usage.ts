@@ -2,10 +2,14 @@
 import { call } from "../api";
 import { h, update } from "../dom";
 import { bytes, number } from "../format";
-import { streamTitle } from "../internal_stream";
+import { isInternal, streamTitle } from "../internal_stream";
 import { type Page, poll } from "../live";
 import type { Where } from "../pages";
-import { table, errorBanner } from "../parts";
+import { table, errorBanner, intro } from "../parts";
+
+const ABOUT =
+  "This is what was written to and read from each stream, updated once a minute. A provisioned " +
+  "stream counts an hour for each open shard, and an on-demand stream for the whole stream.";
 
 interface UsageRow {
   from_ms: number;
@@ -64,6 +68,7 @@ export function usage(_: Where): Page {
                 name: "Stream",
                 cell: (s: Subject) => [
                   streamTitle(s.stream),
+                  isInternal(s.stream) && h("div.quiet", {}, "internal stream"),
                   s.consumer && h("div.quiet", {}, `consumer ${s.consumer}`),
                 ],
               },
@@ -84,6 +89,11 @@ export function usage(_: Where): Page {
                 cell: (s: Subject) => number(sum(s, "shard_ms") / 3600000),
                 number: true,
               },
+              {
+                name: "On-demand hours",
+                cell: (s: Subject) => number(sum(s, "on_demand_ms") / 3600000),
+                number: true,
+              },
             ],
             subjects,
             "No usage in this period.",
@@ -98,7 +108,7 @@ export function usage(_: Where): Page {
     element: h(
       "div",
       {},
-      h("div.head", {}, h("h1", {}, "Usage"), h("label.line", {}, "Period", days)),
+      h("div.head", {}, h("h1", {}, "Usage"), h("label.line", {}, "Period", days), intro(ABOUT)),
       errorView.element,
       body,
     ),

@@ -78,7 +78,9 @@ export function recordErrors(source: Monitor): Child {
     h(
       "p.quiet.note",
       {},
-      "Totals since each job was created.",
+      "Late records reached a query after their time window had closed. Failed records could not ",
+      "be processed or delivered. Expired records were deleted before a job read them. ",
+      "These are totals since each job was created.",
       affected.length > ROWS_MAX && ` Showing ${ROWS_MAX} of ${number(affected.length)} jobs.`,
       unknown > 0 && ` The counts of ${plural(unknown, "job")} are unknown.`,
     ),

@@ -42,7 +42,7 @@ export function streamFlows(session: Session, stream: string): Page {
         users.length > ROWS_MAX && `Showing ${ROWS_MAX} of ${number(users.length)}. `,
         source.uninspected() > 0 &&
           `${number(source.uninspected())} applications are not checked. `,
-        "The cluster does not track producers, or readers that are not part of an application.",
+        "This list has only jobs and applications. Other clients may also use the stream.",
       ),
     );
   };
