@@ -76,7 +76,8 @@ export function createProviderForm(): HTMLElement {
 }
 
 function describeSignIn(p: Provider): Child {
-  if (p.sign_in_client === "") return h("p.empty", {}, "To let people sign in, set a sign-in client.");
+  if (p.sign_in_client === "")
+    return h("p.empty", {}, "To let people sign in, set a sign-in client.");
   const uris = [location.origin, "http://127.0.0.1"].map((o) => o + callbackPath(p.arn));
   return [
     h("p", {}, `Client: ${p.sign_in_client}`, p.has_secret && ", with a secret"),

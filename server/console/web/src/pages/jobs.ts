@@ -221,7 +221,9 @@ function detail(k: Kind, name: string, where: Where): Page {
               status.by_shard
                 .filter((s) => s.state !== "NO_SHARD")
                 .sort((a, b) => a.stream.localeCompare(b.stream) || a.shard - b.shard),
-              status.counts ? "No worker has started this job yet." : "The job's progress is unknown.",
+              status.counts
+                ? "No worker has started this job yet."
+                : "The job's progress is unknown.",
             ),
           ),
           settingsCard(j),
