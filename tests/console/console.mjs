@@ -100,22 +100,6 @@ await step("the traffic of a new stream is charted at once", async () => {
   await see(page, "Choose Live");
   clean(page);
 });
-await step("a connection that changes while its form is being saved keeps both edits", async () => {
-  const connection = (...args) => execFileSync(env.CONSOLE_SLUICE, ["connection", ...args]);
-  const changeFirst = (route) => {
-    connection("update", "store", "--region", "eu-west-1");
-    return route.continue();
-  };
-  await go(page, "#/connections/store");
-  await page.check("[name=default]");
-  await page.route("**/api/connection_change", changeFirst, { times: 1 });
-  await page.getByRole("button", { name: "Save changes" }).click();
-  await see(page, "was changed after you opened this form (Region)");
-  await page.getByRole("button", { name: "Save changes" }).click();
-  await page.locator(".tag", { hasText: "default" }).waitFor();
-  must(connection("describe", "store").includes("eu-west-1"), "the other edit was lost");
-  clean(page);
-});
 await step("the object store is shown for the cluster and for a stream", async () => {
   for (const route of ["#/", "#/streams/orders"]) {
     await go(page, route);

@@ -1,5 +1,5 @@
 // The page that creates or edits a connection. The API never returns a stored secret.
-import { ApiError, call } from "../api";
+import { call } from "../api";
 import { fill, h } from "../dom";
 import type { Page } from "../live";
 import { may } from "../may";
@@ -100,7 +100,7 @@ function renderForm(where: Where, descriptors: Descriptors, opened: Connection |
   showKind();
   if (stored) load(stored);
 
-  /** If the connection has changed, shows its current values with the user's edits, and throws. */
+  /** Connections have no version that a request could assert, so this compares their times. */
   const checkUnchanged = async (before: Connection): Promise<void> => {
     const current = (await listConnections(before.name))[0]!;
     if (current.updated_ms === before.updated_ms) return;
@@ -116,7 +116,7 @@ function renderForm(where: Where, descriptors: Descriptors, opened: Connection |
     );
   };
   const save = async (): Promise<string> => {
-    if (stored) await checkUnchanged(stored); // an older controller ignores `updated_ms`
+    if (stored) await checkUnchanged(stored);
     const changes = changedOptions(fields);
     if (!stored) changes["kind"] = [kind.value];
     if (!tls.element.hidden && tls.control.value !== "") changes[tls.control.value] = [""];
@@ -132,9 +132,6 @@ function renderForm(where: Where, descriptors: Descriptors, opened: Connection |
     await call("connection_change", {
       change: stored ? "UPDATE" : "CREATE",
       connection: { ...connection, name: stored?.name ?? name.control.value, secret: typed },
-    }).catch(async (e: unknown) => {
-      if (stored && e instanceof ApiError && e.code === "REFUSED") await checkUnchanged(stored);
-      throw e;
     });
     return "#/connections";
   };
