@@ -32,7 +32,7 @@ told() {
 }
 check "the log says why it is left out" until_ok 60 told
 
-must "a table is joined" example 2
+must "a table is joined" example 4
 must "statements in the shell" sluice stream create alerts
 block sql 1 >large.sql
 must "make a query of several" exits 0 sluice sql --file large.sql
@@ -68,7 +68,7 @@ check "a table with words above it is refused" exits 1 sluice query create europ
     "INSERT INTO european SELECT m.manager FROM orders o JOIN m ON o.region = m.region"
 check "and the reason names what is missing" says "table m cannot be read as CSV with a header line"
 
-must "the commands of the manual" example 3
+must "the commands of the manual" example 5
 must "it is paused" exits 0 sluice query pause counts
 must "a node dies" exits 0 "$repo/deploy/cluster" kill 2 --dir "$work/cluster"
 must "records come meanwhile" put_some eu 10

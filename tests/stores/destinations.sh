@@ -1,5 +1,5 @@
 #!/bin/bash
-# Runs the examples in deploy/manual/jobs/destinations.md with a node and a worker, and checks what each
+# Runs deliveries like those in the manual with a node and a worker, and checks what each
 # kind of store receives from the same stream.
 . "$(dirname "${BASH_SOURCE[0]}")/stores.bash"
 
