@@ -64,6 +64,7 @@ worker:
 # The Jobs that run before and after an installation, upgrade or rollback. They take `resources`,
 # `serviceAccount` and the pod values at the end of this file. By default they have the nodes'
 # nodeSelector, request 50m CPU and 64Mi of memory, and are limited to 500m and 256Mi.
+# `resources` also applies to the container that renews a node's certificates (50m and 64Mi).
 hooks: {}
 
 service:

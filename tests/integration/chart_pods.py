@@ -96,5 +96,6 @@ for key in SHARED | SEPARATE:
 manifests = render(mark_values("top") | {key: mark_values(key) for key in ("worker", "hooks")})
 for scope, expected in (("top", NODES), ("worker", WORKERS), ("hooks", JOBS)):
     for key in SHARED | SEPARATE:
-        equal(f"{scope}: {key}", find_marker(manifests, scope, key), expected)
+        renewal = NODES if (scope, key) == ("hooks", "resources") else set()
+        equal(f"{scope}: {key}", find_marker(manifests, scope, key), expected | renewal)
 finish("chart_pods")

@@ -172,18 +172,19 @@ class ControlPlane(Kubernetes):
         return process.wait() == 0
 
     def run_pod(self, manifest: Manifest) -> None:
-        """Runs a pod's containers in order, and confirms its deletion. Nothing is restarted."""
+        """Runs a pod's init containers and main container once, and confirms its deletion."""
         spec, metadata = manifest["spec"], manifest["metadata"]
         name, uid = metadata["name"], metadata["uid"]
+        bound = self.objects("persistentvolumeclaims")
         claims = {
-            volume["name"]: self.work / "claims" / volume["persistentVolumeClaim"]["claimName"]
+            volume["name"]: self.work / "claims" / bound[claim["claimName"]]["metadata"]["uid"]
             for volume in spec["volumes"]
-            if "persistentVolumeClaim" in volume
+            if (claim := volume.get("persistentVolumeClaim"))
         }
         pod = Pod(self, name, spec, metadata["labels"], spec["nodeName"], claims)
         words = pod.command(spec["containers"][0], [])
         (self.work / "exec" / name).write_text(f'exec {shlex.join(words)} "$@"\n')
-        containers = spec.get("initContainers", []) + spec["containers"]
+        containers = spec.get("initContainers", []) + spec["containers"][:1]
         succeeded = all(uid in self.wanted and self.run_container(pod, uid, c) for c in containers)
         pod.remove()
         if spec["restartPolicy"] == "Never":

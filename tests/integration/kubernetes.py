@@ -10,6 +10,7 @@ platform assigns their user.
 
 import collections
 import socket
+import ssl
 import subprocess
 import sys
 import threading
@@ -93,6 +94,45 @@ wait_for("the worker connects", 30, lambda: "connected to the cluster" in worker
 assert int(node(0).exec("id", "-u").stdout) == (ASSIGNED_USER if ipv6 else 570)
 ok("all ports are open at the pods' addresses")
 sluice("stream", "create", "orders", "--shards", "6")
+
+# ---- renewal of certificates ---------------------------------------------------------------------
+
+
+def served_certificate() -> str:
+    return ssl.get_server_certificate((node(0).address, 4571))
+
+
+def pass_a_day() -> str:
+    """Ends the sleep of the container that renews, and returns the outcome from its log."""
+    (node(0).volumes["renew"] / "day").mkdir()
+    assert renewal.stderr is not None
+    log = ""
+    while "the certificates" not in log and (line := renewal.stderr.readline()):
+        log += line
+    return log
+
+
+with (node(0).volumes["scripts"] / "lib.sh").open("a") as lib:
+    lib.write('sleep() { until rmdir "$run/day" 2>/dev/null; do command sleep 0.2; done; }\n')
+renew = node(0).spec["containers"][1]
+words = node(0).command(renew, renew["command"])
+renewal = subprocess.Popen(words, stderr=subprocess.PIPE, text=True)
+ca_key = node(0).volumes["authorities"] / "ca.key"
+admin = node(0).volumes["run"] / "user-admin.pem"
+old_key, old_admin, old_served = ca_key.read_text(), admin.read_text(), served_certificate()
+ca_key.write_text("another key")
+assert "other keys" in pass_a_day() and admin.read_text() == old_admin
+ca_key.write_text(old_key)
+for _ in range(2):
+    assert "renewed" in pass_a_day() and admin.read_text() != old_admin
+wait_for("the node serves the new certificate", 10, lambda: served_certificate() != old_served)
+assert not list(node(0).volumes["run"].rglob("*ca.key"))
+sluice("stream", "describe", "orders")
+nine_years = 9 * 365 * 86400
+run("openssl", "x509", "-checkend", nine_years, "-in", worker.volumes["run"] / "user-worker.pem")
+run("kill", Path(f"/proc/{renewal.pid}/task/{renewal.pid}/children").read_text().strip())
+assert renewal.wait(30) == 143
+ok("certificates do not expire while the pods run")
 
 # ---- producers, in a pod of their own ------------------------------------------------------------
 

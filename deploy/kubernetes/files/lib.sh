@@ -57,7 +57,8 @@ certificate() {
         [ -e "/authorities/$file" ] ||
             fail "the secret with the CAs does not exist yet, or lacks $file: check the tls values"
     done
-    mkdir -p "$run/authorities"
+    rm -rf "$run/authorities"
+    mkdir "$run/authorities"
     cat /authorities/ca.pem >"$run/authorities/ca.pem"
     cat /authorities/clients-ca.pem >"$run/authorities/clients-ca.pem"
     cat /authorities/ca.key >"$run/authorities/ca.key"
@@ -66,6 +67,15 @@ certificate() {
     rm "$run/authorities/ca.key" "$run/authorities/clients-ca.key"
     mv "$run/authorities"/* "$run/"
 }
+
+# Creates the certificates of a node's pod: the node's, and the administrator's for `kubectl exec`.
+node_certificates() {
+    kafka=$(kafka_address)
+    certificate node $((${POD_NAME##*-} + 1)) "$POD_NAME.$HEADLESS,$HOSTS${kafka:+,${kafka%:*}}"
+    certificate user admin --account "$ACCOUNT"
+}
+
+digest_authorities() { cat /authorities/ca.key /authorities/clients-ca.key | sha256sum; }
 
 # Waits until the cluster responds, and leaves its status in $run/cluster. Logs each new error.
 await_cluster() {

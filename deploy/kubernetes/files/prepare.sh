@@ -4,9 +4,8 @@
 number=$((${POD_NAME##*-} + 1))
 address=$POD_NAME.$HEADLESS:4570
 
-kafka=$(kafka_address)
-certificate node "$number" "$POD_NAME.$HEADLESS,$HOSTS${kafka:+,${kafka%:*}}"
-certificate user admin --account "$ACCOUNT"
+node_certificates
+[ "$TLS" != true ] || digest_authorities >"$run/authorities.sha256"
 
 save_zone
 

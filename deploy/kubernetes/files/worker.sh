@@ -11,4 +11,6 @@ echo '{"Version": "2012-10-17",' \
     sluice policy set run-jobs - >&2
 sluice policy attach run-jobs --user worker >&2
 rm -f "$run"/user-admin.*
-certificate user worker --account "$ACCOUNT"
+# A pod that runs users' SQL gets no container with the CAs' keys, so nothing could renew this
+# certificate. It therefore expires with the CA.
+certificate user worker --account "$ACCOUNT" --days 36500

@@ -74,6 +74,16 @@ app.kubernetes.io/instance: {{ .Release.Name | quote }}
 {{- end }}
 {{- end }}
 
+{{/* Environment variables with the names in a node's certificate. */}}
+{{- define "sluice.hostsEnv" -}}
+{{- $name := include "sluice.name" . -}}
+- {name: POD_NAME, valueFrom: {fieldRef: {fieldPath: metadata.name}}}
+{{- if (.Values.kafka).enabled }}
+- {name: KAFKA_ADVERTISE, value: {{ .Values.kafka.advertise | default "" | quote }}}
+{{- end }}
+- {name: HOSTS, value: "{{ $name }},{{ $name }}.{{ .Release.Namespace }},{{ $name }}.{{ .Release.Namespace }}.svc,{{ $name }}.{{ .Release.Namespace }}.svc.{{ .Values.clusterDomain }},localhost,127.0.0.1,::1{{ range .Values.tls.hosts }},{{ . }}{{ end }}"}
+{{- end }}
+
 {{/* Image and pull policy of a container: (list ROOT IMAGE). */}}
 {{- define "sluice.image" -}}
 {{- $root := index . 0 }}

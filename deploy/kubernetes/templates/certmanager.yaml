@@ -23,7 +23,8 @@ spec:
   commonName: {{ $name }} {{ $whose }}
   secretName: {{ $name }}-{{ $file }}
   duration: 87600h
-  privateKey: {algorithm: ECDSA, size: 256}
+  # With a new key, a restarted pod and the running ones would reject each other.
+  privateKey: {algorithm: ECDSA, size: 256, rotationPolicy: Never}
   issuerRef: {{- $.Values.tls.certManager.issuerRef | default (dict "name" $name "kind" "Issuer") | toYaml | nindent 4 }}
 ---
 {{- end }}

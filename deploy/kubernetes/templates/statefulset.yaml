@@ -42,13 +42,9 @@ spec:
           command: [sh, /scripts/prepare.sh]
           {{- include "sluice.container" $pod | nindent 10 }}
           env:
-            - {name: POD_NAME, valueFrom: {fieldRef: {fieldPath: metadata.name}}}
             - {name: KUBERNETES_NODE, valueFrom: {fieldRef: {fieldPath: spec.nodeName}}}
             - {name: ZONE_LABEL, value: {{ .Values.rackAwareness.enabled | ternary .Values.rackAwareness.nodeLabel "" | quote }}}
-            {{- if (.Values.kafka).enabled }}
-            - {name: KAFKA_ADVERTISE, value: {{ $advertise | quote }}}
-            {{- end }}
-            - {name: HOSTS, value: "{{ $name }},{{ $name }}.{{ .Release.Namespace }},{{ $name }}.{{ .Release.Namespace }}.svc,{{ $name }}.{{ .Release.Namespace }}.svc.{{ .Values.clusterDomain }},localhost,127.0.0.1,::1{{ range .Values.tls.hosts }},{{ . }}{{ end }}"}
+            {{- include "sluice.hostsEnv" . | nindent 12 }}
             {{- include "sluice.env" . | nindent 12 }}
           volumeMounts:
             - {name: data, mountPath: /var/lib/sluice}
@@ -113,7 +109,27 @@ spec:
             - {name: store, mountPath: /store}
             {{- end }}
             {{- with $pod.extraVolumeMounts }}{{ toYaml . | nindent 12 }}{{ end }}
+        {{- if .Values.tls.enabled }}
+        {{- /* Equal requests and limits keep the QoS class Guaranteed, if the node has it. */}}
+        {{- $small := dict "cpu" "50m" "memory" "64Mi" }}
+        {{- $resources := (.Values.hooks).resources | default (dict "requests" $small "limits" $small) }}
+        - name: renew
+          {{- include "sluice.image" (list . .Values.image) | nindent 10 }}
+          command: [sh, /scripts/renew.sh]
+          {{- include "sluice.container" (dict "securityContext" $pod.securityContext "resources" $resources) | nindent 10 }}
+          env:
+            {{- include "sluice.hostsEnv" . | nindent 12 }}
+            {{- include "sluice.env" . | nindent 12 }}
+          volumeMounts:
+            - {name: scripts, mountPath: /scripts, readOnly: true}
+            - {name: authorities, mountPath: /authorities, readOnly: true}
+            - {name: renew, mountPath: /run/sluice}
+            - {name: run, mountPath: /node}
+        {{- end }}
       volumes:
+        {{- if .Values.tls.enabled }}
+        - {name: renew, emptyDir: {medium: Memory, sizeLimit: 16Mi}}
+        {{- end }}
         {{- include "sluice.volumes" (list . (printf "%s-scripts" $name)) | nindent 8 }}
         {{- with (.Values.store).existingClaim }}
         - {name: store, persistentVolumeClaim: {claimName: {{ . | quote }}}}
