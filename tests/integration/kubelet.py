@@ -126,7 +126,7 @@ class Pod:
             elif "configMap" in source:
                 files = self.kube.config_maps[source["configMap"]["name"]]
             elif "secret" in source:
-                name = source["secret"]["name"]
+                name = source["secret"].get("name") or source["secret"]["secretName"]
                 if name not in self.kube.secrets and not source["secret"].get("optional"):
                     raise AssertionError(f"{self.name} needs the secret {name}")
                 files = self.kube.secrets.get(name, {})

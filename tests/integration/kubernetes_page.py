@@ -3,6 +3,7 @@
 Usage: kubernetes_page.py BUILD DUCKDB WORK, in the top directory of the source tree.
 """
 
+import json
 import re
 import subprocess
 import sys
@@ -16,6 +17,7 @@ RELEASES = ("3964c01", "f3b3ac6a", "4de02777")
 STAND_INS = """
 docker() { [ "$1" != push ] || echo "$2" >>registry; }
 kubectl() {
+    [ "$1" != port-forward ] || { command kubectl get "$2" -o yaml | grep "port: $3$"; return; }
     [ "$1" = exec ] || { command kubectl "$@"; return; }
     [ "$2" != -i ] || shift
     [ "$3 $4 $5" = "-c sluice --" ] && sh "exec/$2" "${@:6}"
@@ -93,6 +95,25 @@ shell(f"{SLUICE} sql --remote 'SELECT count(*) FROM orders'")
 check("a client gets a key", "AWS_SECRET_ACCESS_KEY=" in shell(next_block("Clients")))
 shell("cmp ca.pem <(kubectl exec sluice-0 -c sluice -- cat /run/sluice/ca.pem)")
 
+key = dict(re.findall(r"^AWS_(\w+)=(.*)", shell(next_block("Open the console")), re.MULTILINE))
+login = json.dumps({"access_key": key["ACCESS_KEY_ID"], "secret": key["SECRET_ACCESS_KEY"]})
+shell(f"""curl -sS --fail-with-body --cacert ca.pem -H 'X-Sluice: 1' -d '{login}' \
+    --connect-to ::{kube.pods["sluice-0"].address}: https://localhost:4571/api/session""")
+
+(work / "vault.yaml").write_text(next_block("Protect the vault", "yaml"))
+vault = kube.pods["sluice-0"].volumes["data"] / "data/vault"
+unprotected = vault.read_bytes()
+shell(next_block("Protect the vault"))
+check("the vault is converted", vault.read_bytes() != unprotected)
+shell(next_block("Protect the vault"))
+equal("no volume has an access key", list(work.glob("claims/*/data/administrator")), [])
+check_cluster("with a passphrase", 3)
+
+lost = kube.pods["sluice-1"].volumes["data"]
+shell(next_block("Replace a lost volume"))
+check("the node has a new volume", kube.pods["sluice-1"].volumes["data"] != lost)
+check_cluster("after a lost volume", 3)
+
 shell(next_block("Scale"))
 check_cluster("scaled", 5)
 wait_for("the new nodes have replicas", 60, lambda: all(int(n[-1]) > 3 for n in list_nodes()))
@@ -101,7 +122,7 @@ check_cluster("rolled back", 3)
 
 shell("for image in sluice{,-worker}; do docker push registry.example/$image:2; done")
 shell(next_block("Upgrade"))
-shell(next_block("Upgrade"))
+shell(next_block("Enlarge the volumes"))
 check_cluster("upgraded", 3)
 
 # ---- upgrades that fail, and their rollbacks -----------------------------------------------------
