@@ -391,7 +391,7 @@ def test_replaced_access_key():
 
 
 def test_jobs_without_owner():
-    """A job that was created without authentication cannot run with it, and reports why."""
+    """A job that was created without authentication continues with it, as the administrator."""
     kept = ["--port", "0", "--dir", "ownerless"]
     with dev(*kept, "--stream", "orders") as report:
         sluice(report["native"], "connection", "create", "c", "--kind", "files", "--address", "a")
@@ -403,9 +403,8 @@ def test_jobs_without_owner():
         def describe():
             return sluice(report["native"], "delivery", "describe", "d", **login)
 
-        check("the reason", until(20, lambda: "has no owner" in describe()), describe())
-        sluice(report["native"], "delivery", "update", "d", "--every", "1s", **login)
-        check("an update helps", until(40, lambda: " running\n" in describe()), describe())
+        check("the owner", until(20, lambda: "runs as     admin" in describe()), describe())
+        check("it runs", until(40, lambda: " running\n" in describe()), describe())
 
 
 for name, test in list(globals().items()):

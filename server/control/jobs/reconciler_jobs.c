@@ -5,6 +5,7 @@
  *
  * Each step is one entry that follows from the replicated state, so the leader may fail at any
  * point. */
+#include "server/control/jobs/job_adoption.h"
 #include "server/control/jobs/job_releases.h"
 #include "server/control/jobs/jobs_impl.h"
 #include "server/control/jobs/own_connection.h"
@@ -20,6 +21,7 @@
 #include "server/state/access_state.h"
 
 enum { APPLICATION_HOURS = 24, RECORDS_HOURS = 8760 };
+enum { ADOPTION_LINES = 100, ADOPTION_LOG_MS = 60000 };
 
 static struct controller_entry make_stream_entry(const struct controller *c, const char *account,
                                                  const char *name, const Sluice__JobInfo *job)
@@ -82,8 +84,9 @@ static bool stream_is_drained(const struct controller *c, const struct map_strea
     return true;
 }
 
-/* Proposes a new body for the job, unless a change that the map lacks is in flight. */
-static void replace_job(struct controller *c, const struct access_object *o,
+/* Proposes a new body for the job, unless a change that the map lacks is in flight. Returns true
+ * if it did. */
+static bool replace_job(struct controller *c, const struct access_object *o,
                         const Sluice__JobInfo *job)
 {
     struct controller_entry e = {.kind = CONTROLLER_JOB,
@@ -93,10 +96,12 @@ static void replace_job(struct controller *c, const struct access_object *o,
     uint8_t *body = xmalloc(sluice__job_info__get_packed_size(job));
     e.access.n = (uint32_t)sluice__job_info__pack(job, body);
     e.access.body = body;
-    if (!controller_proposing(c, CONTROLLER_JOB) && reconciler_propose(c, &e)) {
+    bool proposed = !controller_proposing(c, CONTROLLER_JOB) && reconciler_propose(c, &e);
+    if (proposed) {
         own_connection_release(c, &e);
     }
     free(body);
+    return proposed;
 }
 
 /* Encrypts reference tables that an earlier feature level stored. Returns true if it did. */
@@ -116,6 +121,12 @@ static void reconcile_job(struct controller *c, const struct cluster_map *map,
     if (job == NULL) {
         reconciler_note(c, "%s cannot be read", o->name);
         return;
+    }
+    if (!controller_proposing(c, CONTROLLER_JOB) && job_adopt(c, o, job) &&
+        replace_job(c, o, job) &&
+        log_limit_ok(&c->access_limit, controller_now(c), ADOPTION_LINES, ADOPTION_LOG_MS)) {
+        log_warn(c->o.log, "giving an administrator a job that was stored while auth was off",
+                 "job=\"%s\" owner=\"%s\"", o->name, job->owner->user);
     }
     const struct internal_name names[] = {internal_stream_name(INTERNAL_APPLICATION, o->name),
                                           job_records_name(o->name)};
