@@ -171,6 +171,12 @@ static bool parse_duration(const struct job_option_value *v)
     if (!job_parse_duration(v->text, &ms)) {
         return job_option_refuse(v, "expected a duration such as 90s or 5m");
     }
+    if (ms == 0 && v->option->default_number != 0 && v->input->warn != NULL) {
+        char warning[ERR_MAX], text[UNITS_TEXT_MAX];
+        err_set(warning, "--%s 0 selects the default, which is %s", v->option->name,
+                units_format_duration(v->option->default_number, text));
+        v->input->warn(v->input->arg, warning);
+    }
     job_field_set_number(v->field, ms);
     return true;
 }

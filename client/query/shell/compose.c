@@ -18,8 +18,10 @@
 #include "client/query/plan/script.h"
 #include "client/query/db/sql.h"
 #include "proto/base.h"
+#include "proto/compaction.h"
 #include "proto/job.h"
 #include "proto/jobs/defaults.h"
+#include "proto/retention.h"
 #include "proto/utf8.h"
 #include "proto/util/array.h"
 #include "proto/util/err.h"
@@ -207,21 +209,55 @@ static bool find_inputs(const struct compose_context *x)
 
 /* ---- destinations ---- */
 
+/* Like sluice_request(). The caller frees *reply, which is NULL after an error. */
+static int send_request(struct streams *s, enum frame_kind kind, const ProtobufCMessage *m,
+                        ProtobufCMessage **reply)
+{
+    struct sluice *handle;
+    *reply = NULL;
+    int code = streams_acquire_connection(s, &handle);
+    if (code == 0) {
+        code = sluice_request(handle, kind, m, NULL, reply);
+        streams_release_connection(s, handle);
+    }
+    return code;
+}
+
 /* Returns true only if the request fails with "not found". Other errors are ignored, because the
  * query's owner may be allowed to write to something that the caller cannot describe. */
 static bool is_missing(struct streams *s, enum frame_kind kind, const ProtobufCMessage *m)
 {
-    struct sluice *handle;
     ProtobufCMessage *reply;
-    int code = streams_acquire_connection(s, &handle);
-    if (code == 0) {
-        code = sluice_request(handle, kind, m, NULL, &reply);
-        if (code == 0) {
-            protobuf_c_message_free_unpacked(reply, NULL);
-        }
-        streams_release_connection(s, handle);
-    }
+    int code = send_request(s, kind, m, &reply);
+    protobuf_c_message_free_unpacked(reply, NULL);
     return code == SLUICE_E_NOT_FOUND;
+}
+
+/* Warns of the first stream whose retention would remove current rows of an updating result. */
+static void warn_of_expiry(const struct compose_context *x, const struct plan *p)
+{
+    bool expires = false;
+    for (size_t i = 0; i < p->n_statements && !expires; i++) {
+        const struct plan_statement *s = &p->statements[i];
+        if (s->result_key == NULL || p->targets[s->into].stream[0] == '\0') {
+            continue;
+        }
+        Sluice__StreamDescribe m = SLUICE__STREAM_DESCRIBE__INIT;
+        ProtobufCMessage *reply;
+        m.name = p->targets[s->into].stream;
+        send_request(x->streams, FRAME_STREAM_DESCRIBE, &m.base, &reply);
+        const Sluice__StreamReply *r = (const Sluice__StreamReply *)reply;
+        expires = r != NULL && r->stream != NULL &&
+                  r->feature_level >= COMPACTED_READS_FEATURE_LEVEL &&
+                  compaction_readable_ms(r) < RETENTION_FOREVER_MS;
+        if (expires) {
+            err_append(x->notice,
+                       "; rows that stop changing will expire, unless you run 'sluice stream "
+                       "update %s --cleanup compact'",
+                       m.name);
+        }
+        protobuf_c_message_free_unpacked(reply, NULL);
+    }
 }
 
 static bool check_target(const struct compose_context *x, const struct plan_target *t)
@@ -251,16 +287,11 @@ static bool check_target(const struct compose_context *x, const struct plan_targ
  * false on error. */
 static bool fetch_feature_level(const struct compose_context *x, uint32_t *level)
 {
-    struct sluice *handle;
     ProtobufCMessage *reply;
     Sluice__StreamDescribe m = SLUICE__STREAM_DESCRIBE__INIT;
     m.name = x->q->inputs[0]->stream;
     m.columns = true;
-    int code = streams_acquire_connection(x->streams, &handle);
-    if (code == 0) {
-        code = sluice_request(handle, FRAME_STREAM_DESCRIBE, &m.base, NULL, &reply);
-        streams_release_connection(x->streams, handle);
-    }
+    int code = send_request(x->streams, FRAME_STREAM_DESCRIBE, &m.base, &reply);
     if (code != 0) {
         return err_fail(x->err, "cannot describe stream %s: %s", m.name, sluice_error_text(code));
     }
@@ -363,6 +394,7 @@ static bool plan_and_check(const struct compose_context *x, bool found)
     if (ok) {
         describe_results(p, x->notice);
         plan_append_warnings(d, p, x->notice);
+        warn_of_expiry(x, p);
     }
     plan_free(p);
     if (d != NULL) {
