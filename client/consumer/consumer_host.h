@@ -51,10 +51,10 @@ struct consumer_host {
     /* Called with the number of records that expired unread at the ends of closed shards. The
      * cluster has counted them already. */
     void (*on_expired)(struct consumer_host *h, uint64_t records);
-    /* Called with the message of each read that fails because the records' key is unusable, and
-     * with NULL when the shard is read again or no longer. */
-    void (*on_key_error)(struct consumer_host *h, const struct sluice_consumer_shard *s,
-                         const char *message);
+    /* Called with the message of each read that fails repeatedly or because of an unusable key,
+     * and with NULL when the shard is read again or no longer. */
+    void (*on_read_error)(struct consumer_host *h, const struct sluice_consumer_shard *s,
+                          const char *message);
     /* With `push`: the name of the registered consumer, if it is not the application's. */
     const char *registered;
     /* Called for a shard without a checkpoint, with the application's start. Returns true if it has

@@ -41,11 +41,13 @@ static void pause_ms(struct lease *l, uint64_t ms)
     env_timer_start_ms(&l->source.timer, ms);
 }
 
-static void report_key_error(struct lease *l, const char *message)
+enum { REPORT_AFTER_FAILURES = 3 };
+
+static void report_read_error(struct lease *l, const char *message)
 {
     struct consumer_host *host = l->consumer->host;
-    if (l->source.failures > 0 && host != NULL && host->on_key_error != NULL) {
-        host->on_key_error(host, &l->shard, message);
+    if (l->source.failures > 0 && host != NULL && host->on_read_error != NULL) {
+        host->on_read_error(host, &l->shard, message);
     }
 }
 
@@ -56,8 +58,9 @@ static void report_and_retry(struct lease *l, int code, const char *message)
     consumer_report_error(l->consumer, "cannot read stream '%s', shard %u: %s; retrying in %.1f s",
                           l->shard.stream, l->shard.shard, message, (double)ms / 1000);
     if (code == SLUICE_E_KEY_DISABLED || code == SLUICE_E_KEY_STATE ||
-        code == SLUICE_E_KEY_NOT_FOUND) {
-        report_key_error(l, message);
+        code == SLUICE_E_KEY_NOT_FOUND ||
+        (l->source.failures >= REPORT_AFTER_FAILURES && code != SLUICE_E_THROTTLED)) {
+        report_read_error(l, message);
     }
     pause_ms(l, ms);
 }
@@ -81,7 +84,7 @@ static void add_chunk(struct lease *l, uint8_t *data, size_t len, uint64_t from,
         s->expired = 0;
     }
     s->offset = next_offset;
-    report_key_error(l, NULL);
+    report_read_error(l, NULL);
     s->failures = 0;
 }
 
@@ -299,7 +302,7 @@ void consumer_source_close(struct lease *l)
 {
     if (l->source.open) {
         l->source.open = false;
-        report_key_error(l, NULL);
+        report_read_error(l, NULL);
         stop_reading(l);
         env_timer_close(&l->source.timer);
     }

@@ -248,6 +248,9 @@ static void check_source_streams(struct job *j, const Sluice__JobInfo *job, int 
                    (code == 0 || code == SLUICE_E_NOT_FOUND || code == SLUICE_E_DENIED))) {
         report_job_state(j, code == 0 ? NULL : err);
         *last_code = code;
+        if (code != 0) {
+            job_log(j, "waiting: %s", err);
+        }
     }
 }
 

@@ -56,10 +56,10 @@ static void job_on_expired(struct consumer_host *h, uint64_t records)
     pthread_mutex_unlock(&items->lock);
 }
 
-static void job_on_key_error(struct consumer_host *h, const struct sluice_consumer_shard *s,
-                             const char *message)
+static void job_on_read_error(struct consumer_host *h, const struct sluice_consumer_shard *s,
+                              const char *message)
 {
-    job_items_set_key_error(container_of(h, struct job, host), s, message);
+    job_items_set_read_error(container_of(h, struct job, host), s, message);
 }
 
 void job_host_consumer(struct job *j, struct sluice_consumer *c,
@@ -72,7 +72,7 @@ void job_host_consumer(struct job *j, struct sluice_consumer *c,
                                      .reports_gaps = true,
                                      .on_heartbeat = job_on_heartbeat,
                                      .on_expired = job_on_expired,
-                                     .on_key_error = job_on_key_error,
+                                     .on_read_error = job_on_read_error,
                                      .registered = o->registered,
                                      .choose_start = o->choose_start,
                                      .get_pause_ms = o->get_pause_ms};

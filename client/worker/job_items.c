@@ -108,6 +108,8 @@ static void update_shard_status(struct job *j, const uint8_t id[16], uint32_t sh
     bool changed =
         t->saved_ms == 0 || t->now.state != s->state || strcmp(t->reason, s->reason) != 0;
     bool progressed = t->now.records_in != s->records_in || t->now.records_out != s->records_out;
+    /* Nodes ignore a function's problem unless its report is recent. */
+    changed |= j->kind->kind == SLUICE__JOB_KIND__FUNCTION && shard != JOB_REPORT_WHOLE;
     bool retried = t->now.retries != s->retries;
     /* What a query waits for can change with every batch, so only its start and end are urgent. */
     bool wait_changed = strcmp(t->now.waits_for, s->waits_for) != 0;
@@ -173,8 +175,8 @@ static void set_blocked(struct job *j, const uint8_t id[16], uint32_t shard, con
     pthread_mutex_unlock(&i->lock);
 }
 
-void job_items_set_key_error(struct job *j, const struct sluice_consumer_shard *s,
-                             const char *message)
+void job_items_set_read_error(struct job *j, const struct sluice_consumer_shard *s,
+                              const char *message)
 {
     char reason[ERR_MAX] = "";
     if (message != NULL) {

@@ -151,12 +151,15 @@ void worker_sync_jobs(struct worker *w, struct sluice *s)
     bool unchanged = false;
     int code = list_jobs(w, s, &next, &unchanged);
     bool connected = code == 0;
-    if (connected != atomic_exchange(&w->connected, connected)) {
-        worker_log(connected ? "info" : "error", "worker", "%s%s%s",
-                   connected ? "connected to the cluster" : "cannot fetch the job list: ",
-                   connected ? "" : sluice_error_text(code),
-                   connected ? "" : "; running jobs continue as long as they can");
+    if (!atomic_exchange(&w->connected, connected) && connected) {
+        worker_log("info", "worker", "connected to the cluster");
+    } else if (!connected && code != w->list_error) {
+        const char *message = sluice_message(s);
+        worker_log("error", "worker",
+                   "cannot fetch the job list: %s; running jobs continue as long as they can",
+                   message[0] != '\0' ? message : sluice_error_text(code));
     }
+    w->list_error = code;
     if (!connected || unchanged) {
         free(next.specs);
         return;

@@ -78,6 +78,7 @@ struct worker {
     size_t n_jobs, n_refused;
     struct job_catalog catalog;
     unsigned older_lists; /* lists of jobs in a row that were older than the catalog */
+    int list_error;       /* of the last request for the list of jobs */
     struct placement placement;
     atomic_bool closing;
     atomic_uint failed_requests;  /* consecutive ones of job_request() that reached no leader */
@@ -209,10 +210,10 @@ bool job_end_consumer(struct job *j);
 /* job_items.c */
 void job_items_open(struct job *j);
 void job_items_close(struct job *j);
-/* Shows a shard as stuck on an unusable key, whatever its job reports, until `message` is NULL. */
-void job_items_set_key_error(struct job *j, const struct sluice_consumer_shard *s,
-                             const char *message);
-/* Like job_items_set_key_error(), for the whole job and any reason. */
+/* Shows a shard as stuck on a failing read, whatever its job reports, until `message` is NULL. */
+void job_items_set_read_error(struct job *j, const struct sluice_consumer_shard *s,
+                              const char *message);
+/* Like job_items_set_read_error(), for the whole job and any reason. */
 void job_items_set_blocked(struct job *j, const char *reason);
 /* Returns true if job_items_save() has something to write. */
 bool job_items_are_due(struct job *j);

@@ -209,8 +209,39 @@ static void add_lease(struct job_progress *p, const struct application_lease *l,
  * continue. A later checkpoint of a live worker shows that the report is obsolete. */
 static bool whole_job_is_stuck(const struct job_progress *p)
 {
+    if (p->whole != NULL && strcmp(p->whole->reason, JOB_FUNCTIONS_OFF) == 0) {
+        return p->in->kind == SLUICE__JOB_KIND__MAPPING && p->status->workers == 0;
+    }
     return p->whole != NULL && p->whole->state == SLUICE__JOB_STATE__STATE__STUCK &&
            (p->status->workers == 0 || p->checkpoint_ms <= p->whole->since_ms + LAST_CHECKPOINT_MS);
+}
+
+/* Shows the worst recent problem that a worker has with a function. It is only a warning if another
+ * worker has run the function since. Without leases, the state is otherwise WAITING. */
+static void set_function_progress(const struct job_progress *p)
+{
+    const Sluice__JobState *problem = NULL;
+    uint64_t worked_ms = 0;
+    for (size_t i = 0; i < p->in->n_reports; i++) {
+        const Sluice__JobState *r = p->in->reports[i].state;
+        if (r == p->whole) {
+            continue;
+        }
+        if (r->reason[0] == '\0') {
+            worked_ms = max_u64(worked_ms, r->since_ms);
+        } else if (p->in->wall_ms < r->told_ms + JOB_FUNCTION_REPORT_MS &&
+                   (problem == NULL || r->state > problem->state ||
+                    (r->state == problem->state && r->since_ms > problem->since_ms))) {
+            problem = r;
+        }
+    }
+    p->status->state = JOB_STATUS(WAITING);
+    if (problem != NULL) {
+        bool stuck =
+            problem->state == SLUICE__JOB_STATE__STATE__STUCK && problem->since_ms > worked_ms;
+        job_status_set(p->status, stuck ? JOB_STATUS(STUCK) : JOB_STATUS(WAITING), "%s (worker %s)",
+                       problem->reason, problem->worker);
+    }
 }
 
 static void set_state(const struct job_progress *p)
@@ -220,6 +251,8 @@ static void set_state(const struct job_progress *p)
     if (whole_job_is_stuck(p)) {
         s->shards_stuck = s->shards;
         job_status_set(s, JOB_STATUS(STUCK), "%s", p->whole->reason);
+    } else if (p->in->kind == SLUICE__JOB_KIND__FUNCTION) {
+        set_function_progress(p);
     } else if (p->stuck_reason != NULL) {
         job_status_set(s, JOB_STATUS(STUCK), "%s", p->stuck_reason);
     } else if (s->workers > 0) {

@@ -3,9 +3,10 @@
  * The first rule that matches decides:
  *
  *   DELETING, CREATING, PAUSED  by the definition alone
- *   STUCK    the owner is disabled; a source is missing, or its key cannot be used
+ *   STUCK    the owner is disabled; a source is missing, or its key cannot be used; the job needs
+ *            an owner and has none
  *   UNKNOWN  the progress is not available
- *   STUCK    a worker reports that; the job needs an owner and has none
+ *   STUCK    a worker reports that
  *   WAITING  a function has no code; a new or changed job has no worker yet
  *   STUCK    no worker is alive; a checkpoint has stalled for longer than the settings explain
  *   RUNNING  otherwise */
@@ -115,9 +116,12 @@ static uint64_t stall_limit_ms(const Sluice__JobInfo *job)
 static void set_without_worker(Sluice__JobStatus *status, const struct job_definition *d)
 {
     uint64_t age_ms = d->wall_ms - min_u64(d->job->updated_ms, d->wall_ms);
-    const char *hint = job_can_run_on_worker(d->job, JOB_WORKER_LEVEL_UNREPORTED)
-                           ? ""
-                           : "; workers of earlier releases cannot run it";
+    char hint[ERR_MAX];
+    err_set(hint, "%s%s%s", d->job->function != NULL ? ", with functions enabled" : "",
+            d->auth ? ", and that its user has the permission sluice:RunJobs" : "",
+            job_can_run_on_worker(d->job, JOB_WORKER_LEVEL_UNREPORTED)
+                ? ""
+                : "; workers of earlier releases cannot run it");
     if (!status->started) {
         job_status_set(status,
                        age_ms < JOB_FIRST_START_MS ? JOB_STATUS(WAITING) : JOB_STATUS(STUCK),
@@ -148,6 +152,17 @@ static void set_function_state(Sluice__JobStatus *status, const struct job_defin
     }
 }
 
+/* Warns before the first failed record makes a running job stuck. */
+static void check_dead_letter(Sluice__JobStatus *status, const struct job_definition *d)
+{
+    const char *name = job_get_dead_letter(d->job);
+    if (name[0] != '\0' && cluster_map_stream(d->map, d->job->account, name) == NULL) {
+        job_status_set(
+            status, JOB_STATUS(RUNNING),
+            "its dead-letter stream '%s' does not exist, so a failed record will block it", name);
+    }
+}
+
 static void set_active_state(Sluice__JobStatus *status, const struct job_definition *d)
 {
     if (d->job->layer != NULL) {
@@ -159,7 +174,7 @@ static void set_active_state(Sluice__JobStatus *status, const struct job_definit
         job_status_set(status, JOB_STATUS(UNKNOWN), "you do not have permission to describe it");
     } else if (check_sources(status, d)) {
         status->shards_stuck = status->shards;
-    } else if (status->state == JOB_STATUS(WAITING) && d->auth && !job_has_owner(d->job)) {
+    } else if (status->state != JOB_STATUS(RUNNING) && d->auth && !job_has_owner(d->job)) {
         /* No worker can act for the job, so none could report this. */
         job_status_set(status, JOB_STATUS(STUCK),
                        "it has no owner, because it was stored while authentication was off: "
@@ -176,6 +191,8 @@ static void set_active_state(Sluice__JobStatus *status, const struct job_definit
             "records are waiting, but no checkpoint was saved for %llu minutes: see its log",
             (unsigned long long)(status->stalled_ms / 60000));
         status->shards_stuck = status->shards_stalled;
+    } else if (status->state == JOB_STATUS(RUNNING) && status->reason[0] == '\0') {
+        check_dead_letter(status, d);
     }
 }
 

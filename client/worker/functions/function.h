@@ -11,6 +11,7 @@
 
 #include "client/worker/functions/code.h"
 #include "client/worker/functions/functions.h"
+#include "client/worker/functions/health.h"
 #include "client/worker/functions/http.h"
 #include "client/worker/functions/pool.h"
 #include "client/worker/job.h"
@@ -27,7 +28,7 @@ struct function {
     /* number of calls in progress; protected by the lock of the table of functions */
     unsigned callers;
     atomic_uint running; /* calls of this version that are in a process */
-    uint64_t calls, failed, since_ms;
+    struct function_health health;
     bool used; /* called since the last check for idleness; under the same lock */
 
     /* the endpoint of a function that is called over HTTP; NULL: the function has code */

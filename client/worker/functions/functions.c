@@ -9,8 +9,8 @@
 #include "client/worker/job_metrics.h"
 #include "client/worker/worker.h"
 #include "proto/base.h"
+#include "proto/job_items.h"
 #include "proto/jobs/releases.h"
-#include "proto/md5.h"
 #include "proto/util/err.h"
 
 enum {
@@ -141,28 +141,18 @@ static void make_request_id(char id[37])
     *p = '\0';
 }
 
-/* Counts a call in the function's job status. Each worker reports under its own pseudo stream id,
- * the MD5 of its name. Only the current version writes that report, so it also counts the calls
- * that outlast an earlier version. */
-static void count_call(struct function *f, bool failed)
+/* Counts a call in the function's job status. Only the current version writes that report, so it
+ * also counts the calls that outlast an earlier version. */
+static void count_call(struct function *f, const struct function_result *r)
 {
-    uint8_t row[16];
-    Sluice__JobState state = SLUICE__JOB_STATE__INIT;
-    const char *worker = job_worker(f->job);
-    md5(worker, strlen(worker), row);
     pthread_mutex_lock(&registry.lock);
     struct function *current = find_by_name(f->account, f->name);
-    f = current != NULL ? current : f;
-    state.records_in = ++f->calls;
-    state.records_failed = f->failed += failed;
-    state.state = SLUICE__JOB_STATE__STATE__RUNNING;
-    state.since_ms = f->since_ms;
-    job_report_shard_state(f->job, row, 0, &state);
+    function_health_add_call(current != NULL ? current : f, r);
     pthread_mutex_unlock(&registry.lock);
 }
 
-/* Counts a call and logs it if it failed. Unlike Lambda, does not log successful calls, since there
- * are too many. */
+/* Logs a call if it failed. Unlike Lambda, does not log successful calls, since there are too
+ * many. */
 static void report_call(struct function *f, const char *id, uint64_t ms,
                         const struct function_result *a)
 {
@@ -180,7 +170,6 @@ static void report_call(struct function *f, const char *id, uint64_t ms,
                         (unsigned long long)ms, (unsigned long long)(a->memory_kib + 1023) >> 10,
                         LOGGED_ERROR_MAX, a->payload != NULL ? (const char *)a->payload : "");
     }
-    count_call(f, a->outcome == FUNCTION_FAILED);
 }
 
 /* Adds a call to the metrics of AWS/Lambda. */
@@ -224,6 +213,9 @@ static void run_call(struct function *f, const struct function_call *c, struct f
     }
     out->version = f->version;
     report_call(f, id, clock_monotonic_ms() - began, out);
+    if (out->outcome != FUNCTION_UNAVAILABLE || !function_call_is_withdrawn(c)) {
+        count_call(f, out);
+    }
     measure_call(f->job, c, out);
 }
 
@@ -263,18 +255,18 @@ static void open_code_cache(void)
 static void *function_job_start(struct job *j, const Sluice__JobTaskReply *task, char err[ERR_MAX])
 {
     if (registry.all.o->off) {
-        err_set(err, "functions are disabled on this worker: its setting 'functions' is off");
+        err_set(err, JOB_FUNCTIONS_OFF);
         return NULL;
     }
     struct function *f = xcalloc(1, sizeof *f);
     f->job = j;
-    f->since_ms = (uint64_t)time(NULL) * 1000;
     if (function_open(f, &registry.all, task, err) != 0) {
         free(f);
         return NULL;
     }
     pthread_mutex_lock(&registry.lock);
     open_code_cache();
+    function_health_check(f, &registry.all);
     LIST_INSERT_HEAD(&registry.list, f, others);
     pthread_cond_broadcast(&registry.changed);
     pthread_mutex_unlock(&registry.lock);
@@ -287,6 +279,7 @@ static void function_job_release_idle(void *running)
     pthread_mutex_lock(&registry.lock);
     bool idle = !f->used;
     f->used = false;
+    function_health_check(f, &registry.all);
     pthread_mutex_unlock(&registry.lock);
     if (idle) {
         http_function_close_idle(f->http);
@@ -298,6 +291,7 @@ static void function_job_stop(void *running)
     struct function *f = running;
     pthread_mutex_lock(&registry.lock);
     LIST_REMOVE(f, others);
+    function_health_clear(f);
     pthread_mutex_unlock(&registry.lock);
 }
 

@@ -3,6 +3,7 @@
 
 #include "client/worker/functions/mapping_run.h"
 #include "proto/base.h"
+#include "proto/job_items.h"
 #include "proto/internal_stream.h"
 #include "proto/jobs/defaults.h"
 #include "proto/util/err.h"
@@ -134,7 +135,7 @@ static void *mapping_start(struct job *j, const Sluice__JobTaskReply *task, char
         return NULL;
     }
     if (!functions_are_enabled()) {
-        err_set(err, "functions are disabled on this worker: its setting 'functions' is off");
+        err_set(err, JOB_FUNCTIONS_OFF);
         return NULL;
     }
     struct mapping_run *r = xcalloc(1, sizeof *r);

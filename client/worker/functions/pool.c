@@ -135,18 +135,24 @@ static const char *describe_shortage(const struct runner_pool *p, const struct p
                : "the caller stopped waiting";
 }
 
+bool runner_pool_check_size(const struct runner_pool *p, const struct pool_share *s,
+                            char err[ERR_MAX])
+{
+    return s->need_kib <= p->max_kib ||
+           err_fail(err,
+                    "one process may need %llu MiB including its /tmp, but the worker's "
+                    "function-memory limit is %llu MiB for all processes",
+                    (unsigned long long)s->need_kib >> 10, (unsigned long long)p->max_kib >> 10);
+}
+
 enum pool_grant runner_pool_acquire(struct runner_pool *p, struct pool_share *s,
                                     const struct function_call *c, struct runner **r,
                                     char err[ERR_MAX])
 {
     struct pool_wait w = {.share = s, .grant = POOL_NONE};
     uint64_t until = clock_monotonic_ms() + c->wait_ms, now;
-    if (s->need_kib > p->max_kib) {
-        return err_code(POOL_NONE, err,
-                        "one process may need %llu MiB including its /tmp, but the worker's "
-                        "function-memory limit is %llu MiB for all processes",
-                        (unsigned long long)s->need_kib >> 10,
-                        (unsigned long long)p->max_kib >> 10);
+    if (!runner_pool_check_size(p, s, err)) {
+        return POOL_NONE;
     }
     cond_init(&w.granted);
     pthread_mutex_lock(&p->lock);

@@ -70,5 +70,8 @@ enum pool_grant runner_pool_acquire(struct runner_pool *p, struct pool_share *s,
 void runner_pool_release(struct runner_pool *p, struct pool_share *s, struct runner *r);
 /* Releases the budget of a POOL_START grant whose process could not be started. */
 void runner_pool_cancel_start(struct runner_pool *p, struct pool_share *s);
+/* Returns false and fills `err` if even an empty pool has no capacity for one such process. */
+bool runner_pool_check_size(const struct runner_pool *p, const struct pool_share *s,
+                            char err[ERR_MAX]);
 
 #endif

@@ -94,16 +94,27 @@ static int start_child(struct sandbox *s, char err[ERR_MAX])
     return 0;
 }
 
-static int connect_launcher(struct sandbox *s, const char *service, char err[ERR_MAX])
+static int explain_no_launcher(const char *service, int error, char err[ERR_MAX])
 {
-    s->control = launcher_connect(service);
-    if (s->control >= 0) {
-        return 0;
-    }
     return err_code(-1, err,
                     "cannot sandbox functions: %.100s: %s. Run the worker as root, or start "
                     "sluice-function.socket; for development, set 'functions = unprotected'",
-                    service, strerror(-s->control));
+                    service, strerror(error));
+}
+
+static int connect_launcher(struct sandbox *s, const char *service, char err[ERR_MAX])
+{
+    s->control = launcher_connect(service);
+    return s->control >= 0 ? 0 : explain_no_launcher(service, -s->control, err);
+}
+
+bool sandbox_check_launcher(const char *service, char err[ERR_MAX])
+{
+    if (geteuid() != 0 && access(service, W_OK) != 0) {
+        explain_no_launcher(service, errno, err);
+        return false;
+    }
+    return true;
 }
 
 /* ---- starting, polling and ending ---- */

@@ -52,4 +52,7 @@ void sandbox_poll(struct sandbox *s);
 /* Kills the process and all its descendants, and waits for that. */
 void sandbox_end(struct sandbox *s);
 
+/* Returns false and fills `err` if this process needs the launcher's socket but cannot use it. */
+bool sandbox_check_launcher(const char *service, char err[ERR_MAX]);
+
 #endif
