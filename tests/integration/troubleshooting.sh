@@ -1,0 +1,100 @@
+#!/bin/bash
+# Makes the mistakes that the manual's troubleshooting.md describes, and checks that the programs
+# print every message in its tables.
+export network=own
+. "$(dirname "${BASH_SOURCE[0]}")/common.bash"
+unset "${!AWS_@}" {http,https,all}_proxy {HTTP,HTTPS,ALL}_PROXY
+export AWS_EC2_METADATA_DISABLED=true AWS_{CONFIG,SHARED_CREDENTIALS}_FILE=/dev/null
+export AWS_MAX_ATTEMPTS=1 PATH=$build:$PATH
+
+# prints MESSAGE COMMAND...: checks that the command prints the message. Many commands would retry
+# for a long time, so it then ends the command.
+prints() {
+    echo "$1" >>"$work/provoked"
+    : >"$work/printed"
+    "${@:2}" >>"$work/printed" 2>&1 </dev/null &
+    local pid=$!
+    check "$1" until_ok 20 grep -qF -- "$1" "$work/printed"
+    { kill -KILL $pid && wait $pid; } 2>/dev/null || true
+}
+setting() { sed -n "s/^$1 *= *//p" node-1/config | tr -d '"'; }
+
+must "three nodes start" cluster_up "$work/c" --workers 0 --set kafka=on
+cd "$work/c"
+shown_on_failure=("$work/printed")
+native=$(setting listen)
+must "a user without permissions" exits 0 sluice user create shop
+mapfile -t shop < <(sluice user key create shop | grep ^AWS_)
+must "a stream" exits 0 sluice stream create orders
+
+free_ports
+unused=127.0.0.1:$ports_base
+node=(sluiced --data "$work/data" --admin '' --kinesis '' --lanes 1)
+echo 'node-idd = 1' >misspelled.conf
+prints 'unknown setting' sluiced --config misspelled.conf
+prints 'but there is no certificate' "${node[@]}" --listen "0.0.0.0:$ports_base"
+prints 'Address already in use' "${node[@]}" --listen "$native"
+prints 'Cannot assign requested address' "${node[@]}" --tls off --listen 192.0.2.1:4570
+prints 'another process is using the data directory' sluiced --config node-1/config
+prints 'other nodes replied' sluiced --data "$work/new" --admin '' --kinesis '' --listen "$unused" \
+    --cluster "1=$unused,2=127.0.0.1:$((ports_base + 1)),3=127.0.0.1:$((ports_base + 2))"
+
+no_cert=(env -u SLUICE_CERT -u SLUICE_KEY)
+prints 'no node is listening at this address' sluice --endpoint "$unused" stream list
+prints 'did not reply to the handshake' sluice --endpoint "$(setting kinesis)" stream list
+prints 'it may require TLS' "${no_cert[@]}" -u SLUICE_CA -u AWS_CA_BUNDLE sluice stream list
+prints 'unable to get local issuer certificate' \
+    env SLUICE_CA=certs/clients-ca.pem sluice stream list
+prints 'hostname mismatch' sluice --endpoint "127.1:${native##*:}" stream list
+prints 'or a user certificate (SLUICE_CERT, SLUICE_KEY) is required' \
+    "${no_cert[@]}" -u AWS_ACCESS_KEY_ID -u AWS_SECRET_ACCESS_KEY sluice stream list
+prints 'the secret does not belong to access key' \
+    "${no_cert[@]}" AWS_SECRET_ACCESS_KEY=wrong sluice stream list
+
+aws=(/usr/bin/aws kinesis list-streams --endpoint-url "$KINESIS_ENDPOINT")
+prints 'Connection was closed before we received a valid response' "${aws[@]/https/http}"
+prints CERTIFICATE_VERIFY_FAILED "${aws[@]}" --ca-bundle certs/clients-ca.pem
+prints 'The security token included in the request is invalid' \
+    env AWS_ACCESS_KEY_ID=test "${aws[@]}"
+prints 'The request signature we calculated does not match' \
+    env AWS_SECRET_ACCESS_KEY=wrong "${aws[@]}"
+prints 'Credential should be scoped to a valid region' "${aws[@]}" --region eu-west-1
+
+kcat=(kcat -b "$(setting kafka)")
+prints Disconnected "${kcat[@]}" -L
+kcat+=(-X security.protocol=SASL_SSL -X sasl.mechanism=SCRAM-SHA-512
+    -X "sasl.username=${shop[0]#*=}" -X "sasl.password=${shop[1]#*=}")
+prints 'certificate verify failed' "${kcat[@]}" -L
+kcat+=(-X ssl.ca.location=certs/ca.pem)
+prints 'the username must be the ID of an enabled access key' "${kcat[@]}" -X sasl.username=shop -L
+prints 'Topic authorization failed' "${kcat[@]}" -C -t orders
+prints 'the caller needs sluice:UseApplication on the group' "${kcat[@]}" -G shop orders
+
+prints 'is not authorized to perform' "${no_cert[@]}" "${shop[@]}" sluice stream create other
+printf '%02000000d\n' 0 >large
+prints 'a record, batch or frame is too large' sluice put orders large
+seq 100000 >many
+prints 'is throttling writes' sluice put orders many
+for remedy in 'shard heat orders' 'stream update orders --limits off' \
+    'stream update orders --record-max 10MiB' 'put orders large' 'quota usage' 'transaction list'; do
+    check "sluice $remedy" exits 0 bash -c "sluice $remedy"
+done
+
+must "a connection" exits 0 sluice connection create files --kind files --address archive
+must "a delivery" exits 0 sluice delivery create archive --from orders --to files:orders
+describes() { sluice delivery describe archive | grep 'no worker has started'; }
+prints 'no worker has started it yet' until_ok 20 describes
+prints 'no worker that can run SQL is connected' sluice sql --remote 'SELECT 1'
+
+for n in 2 3; do
+    must "node $n stops" exits 0 "$cluster" stop $n --dir "$work/c"
+done
+prints 'belongs to node 2, not to node 3' sluiced --config node-2/config --node-id 3
+prints 'settings tls-cert, tls-key, tls-ca, tls-clients-ca' \
+    sluiced --config node-2/config --tls-key missing.key
+prints 'the controller has no leader' sluice stream create other
+is_cut_off() { { sluice health "https://$(setting admin)" 2>&1 || true; } | grep 'cut off'; }
+prints 'this node is cut off, or too few other nodes are running' until_ok 20 is_cut_off
+
+check "the page's tables have exactly these messages" same_lines "$work/provoked" \
+    <(awk -F '`' '/^\| `/ { print $2 }' "$repo/deploy/manual/operations/troubleshooting.md")
