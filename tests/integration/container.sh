@@ -256,6 +256,15 @@ for image in sluice sluice-dev; do
     podman rm --force --volumes assigned >/dev/null
 done
 
+# ---- the dev image in a Compose file -------------------------------------------------------------
+
+documented deploy/manual/install/containers.md 'image: my-app' >"$work/compose.yaml"
+dev_compose=(podman-compose -p dev -f "$work/compose.yaml")
+must "the manual's Compose file starts the dev image" exits 0 "${dev_compose[@]}" up -d sluice
+must "it becomes healthy" until_ok 30 is_healthy dev_sluice_1
+check "with its stream" exits 0 podman exec dev_sluice_1 sluice stream describe orders
+podman rm --force dev_sluice_1 >/dev/null
+
 # ---- three nodes and a worker --------------------------------------------------------------------
 
 export COMPOSE_FILE=$PWD/deploy/container/compose.yaml
