@@ -20,7 +20,7 @@ prints() {
 setting() { sed -n "s/^$1 *= *//p" node-1/config | tr -d '"'; }
 
 must "three nodes start" cluster_up "$work/c" --workers 0 --set kafka=on
-cd "$work/c"
+cd "$work/c" || exit
 shown_on_failure=("$work/printed")
 native=$(setting listen)
 must "a user without permissions" exits 0 sluice user create shop
@@ -75,8 +75,9 @@ printf '%02000000d\n' 0 >large
 prints 'a record, batch or frame is too large' sluice put orders large
 seq 100000 >many
 prints 'is throttling writes' sluice put orders many
-for remedy in 'shard heat orders' 'stream update orders --limits off' \
-    'stream update orders --record-max 10MiB' 'put orders large' 'quota usage' 'transaction list'; do
+for remedy in 'quota usage' 'transaction list' \
+    'shard heat orders' 'stream update orders --limits off' \
+    'stream update orders --record-max 10MiB' 'put orders large'; do
     check "sluice $remedy" exits 0 bash -c "sluice $remedy"
 done
 
