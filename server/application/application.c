@@ -20,6 +20,7 @@
 #include "server/tiering/store/lane_store.h"
 
 enum {
+    START_RETRY_MS = 100,
     LAG_FRESH_MS = 1000, /* a describe request reuses a lag measurement younger than this */
     /* after a write failed for lack of space, leases are only renewed, not granted, for this
      * long */
@@ -87,11 +88,22 @@ static void requeue_lag_waiters(struct application *a)
     }
 }
 
+static void repeat_lag_round(struct env_timer *timer)
+{
+    struct application *a = container_of(timer, struct application, lag_timer);
+    if (a->leases != NULL && !a->shard->lane->closing) {
+        application_lag_start(a);
+    }
+}
+
 void application_lag_done(struct application *a)
 {
     requeue_lag_waiters(a);
     application_job_complete_calls(a);
     const struct leases *t = a->leases;
+    if (t != NULL && leases_have_unchecked_start(t, shard_time(a->shard))) {
+        env_timer_start_ms(&a->lag_timer, START_RETRY_MS); /* a commit could precede the tick */
+    }
     a->flush = t != NULL && t->run != 0 && t->map->level >= FEATURE_LEVEL_DELEGATION &&
                (t->offsets_due || t->changed);
     process_queue(a);
@@ -400,6 +412,7 @@ static void on_shard_closed(struct shard_above *above)
     struct application *a = container_of(above, struct application, above);
     sluice_assert(!a->busy && STAILQ_EMPTY(&a->waiting));
     discard_leases(a);
+    env_timer_close(&a->lag_timer);
     free(a->job_cleanup);
     free(a->table_sweep);
     free(a);
@@ -426,6 +439,8 @@ struct application *application_of(struct shard *s)
         a->above = (struct shard_above){.role = on_role_change, .closed = on_shard_closed};
         a->shard = s;
         a->term = s->term;
+        int code = env_timer_init(s->lane->env, &a->lag_timer, repeat_lag_round);
+        sluice_assert(code == 0); /* like xcalloc(), it fails only without memory */
         STAILQ_INIT(&a->waiting);
         STAILQ_INIT(&a->lag_waiters);
         STAILQ_INIT(&a->job_calls);

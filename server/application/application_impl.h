@@ -45,6 +45,7 @@ struct application {
     uint64_t lag_round;
     /* index of the next lease to query in this round; number of queries in flight */
     unsigned lag_next, lag_pending;
+    struct env_timer lag_timer; /* repeats a round in which a start was not found */
     uint64_t queried_run; /* the last run that was checked for undecided records at its start */
     STAILQ_HEAD(, request) lag_waiters; /* describe requests that wait for the lag round to end */
     STAILQ_HEAD(, job_progress_call) job_calls; /* application_job.c: they wait for it, too */

@@ -1,6 +1,7 @@
 /* See lease_undecided.h. */
 #include "server/application/lease_undecided.h"
 
+#include "server/application/lease_expiry.h"
 #include "server/application/leases_impl.h"
 #include "server/shard/dedupe.h"
 #include "server/state/map_internal.h"
@@ -22,6 +23,21 @@ bool lease_needs_undecided_check(const struct leases *t, const struct applicatio
     return m != NULL && m->kafka_producers == DEDUPE_KAFKA_PRODUCERS &&
            m->ended_ms >= t->decided_before_ms && l->run != t->run && l->checked_run != t->run &&
            lease_done(t, l) && map_stream_may_have_transactions(t->map, m->stream);
+}
+
+bool leases_have_unchecked_start(const struct leases *t, uint64_t wall_ms)
+{
+    enum { RECENT_MS = 20000 }; /* longer than an election */
+    bool applies = wall_ms < t->start_ms + RECENT_MS && leases_may_start_undecided(t);
+    for (unsigned i = 0; applies && i < t->n; i++) {
+        const struct application_lease *l = &t->v[i];
+        uint64_t offset;
+        if (l->in_map != NULL && l->checked_run != t->run && !lease_next_offset(t, l, &offset) &&
+            (!lease_done(t, l) || lease_needs_undecided_check(t, l))) {
+            return true;
+        }
+    }
+    return false;
 }
 
 void lease_set_undecided(struct leases *t, struct application_lease *l, bool undecided,

@@ -13,6 +13,8 @@
 bool leases_may_start_undecided(const struct leases *t);
 /* Returns true if the shard ended before the start, but must be queried for open transactions. */
 bool lease_needs_undecided_check(const struct leases *t, const struct application_lease *l);
+/* Returns true if the start is recent, and a shard that may hide records has not answered yet. */
+bool leases_have_unchecked_start(const struct leases *t, uint64_t wall_ms);
 /* Accepts the result of a search for the start time. If `undecided`, it has stopped at `offset`. */
 void lease_set_undecided(struct leases *t, struct application_lease *l, bool undecided,
                          uint64_t offset);

@@ -443,6 +443,45 @@ STORY(a_full_shard_admits_a_transaction_once_another_ends)
     CHECK(txn_counts_to(t.c, 0, 1) && count_open(w) == 1024);
 }
 
+BOTH_PROTOCOLS(a_start_at_latest_during_an_election_gets_the_whole_transaction)
+{
+    struct test_transactor t = start_producer(w, implicit);
+    write_everywhere(&t, 0);
+    create_stream(w, 0, "@app", 3);
+    run_ms(w, 2000);
+    unsigned leader = txn_node_of(txn_leader_of(w, "@app", 0));
+    uint32_t partition = txn_node_of(txn_leader_of(w, "s", 0)) == leader ? 1 : 0;
+    unsigned lost = txn_node_of(txn_leader_of(w, "s", partition));
+    CHECK(lost != leader);
+    Sluice__Position start = SLUICE__POSITION__INIT;
+    start.kind = SLUICE__POSITION__KIND__LATEST;
+    Sluice__ApplicationSync sync = SLUICE__APPLICATION_SYNC__INIT;
+    sync.stream_id = (ProtobufCBinaryData){sizeof w->stream_id, w->stream_id};
+    sync.worker = TEXT("w");
+    sync.streams = (char *[]){TEXT("s")};
+    sync.n_streams = 1;
+    sync.start = &start;
+    sync.lease_ms = 60000;
+    struct client *c = dial(w, leader);
+    node_down(w, lost, implicit ? SIM_CRASH_KILL : SIM_CRASH_POWER);
+    CHECK(request_code(c, FRAME_APPLICATION_SYNC, &sync) == 0);
+    txn_leader_of(w, "s", partition);
+    run_ms(w, 1500);
+    t.c = kafka_dial(w, leader);
+    CHECK(txn_end(&t, true) == 0);
+    run_ms(w, 2000);
+    const struct got *g =
+        client_await(c, client_send(c, FRAME_APPLICATION_SYNC, &sync, NULL, 0), 5000);
+    CHECK(g != NULL && g->kind == FRAME_APPLICATION_SYNC_REPLY);
+    Sluice__ApplicationSyncReply *r =
+        sluice__application_sync_reply__unpack(NULL, g->len, g->message);
+    CHECK(r->n_leases == PARTITIONS);
+    for (size_t i = 0; i < PARTITIONS; i++) {
+        CHECK(r->leases[i]->start_known && r->leases[i]->start_offset == 0);
+    }
+    sluice__application_sync_reply__free_unpacked(r, NULL);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -464,6 +503,7 @@ int main(void)
         cmocka_unit_test(x5_a_fenced_producer_changes_nothing),
         cmocka_unit_test(x9_a_repeated_request_gets_its_original_result),
         cmocka_unit_test(a_full_shard_admits_a_transaction_once_another_ends),
+        cmocka_unit_test(a_start_at_latest_during_an_election_gets_the_whole_transaction),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
