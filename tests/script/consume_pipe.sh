@@ -39,4 +39,27 @@ for n in 5003 5004; do
 done
 check "a graceful restart repeats nothing" cmp <(seq 5004) "$work/copied"
 
+"$sluice" consume filed orders --batch 1 >"$work/filed" &
+pid=$!
+check "small batches reach a file" until_ok 20 grep -qx 5004 "$work/filed"
+check "a file gets its checkpoint" until_prints 10 0 lag filed
+kill "$pid" && wait "$pid"
+check "and each record once" cmp <(seq 5004) <(sort -n "$work/filed") # the children have no order
+
+# Each batch exceeds the pipe's capacity, and the reader waits until the command is stopping.
+status "many shards" 0 "$sluice" stream create wide --shards 8
+status "their records" 0 "$sluice" put wide <(seq -f %020000g 400)
+"$sluice" consume slow wide --batch 10 > >(
+    until_ok 10 read -r -t 0 && sleep 2 && touch "$work/blocked"
+    until_ok 20 grep -q "shutdown is waiting" "$work/err"
+    cat >"$work/slow"
+) 2>"$work/err" &
+pid=$!
+must "the pipe fills" until_ok 15 test -e "$work/blocked"
+kill "$pid"
+check "the command stops behind a slow reader" wait "$pid"
+printed=$(wc -l <"$work/slow")
+check "the stop waits for one batch, not $printed records" [ "$printed" -le 20 ]
+check "only printed records are checkpointed" until_prints 10 $((400 - printed)) lag slow
+
 checked "sluice consume into a pipe"

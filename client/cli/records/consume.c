@@ -2,7 +2,6 @@
  * the shards, or passes them to a program. */
 #include "client/cli/records/consume.h"
 
-#include <errno.h>
 #include <signal.h>
 #include <unistd.h>
 
@@ -60,17 +59,6 @@ bool consume_find_base(const struct sluice_consumer_shard *s, struct kafka_base 
     return true;
 }
 
-/* A checkpoint survives a power failure, so a file must have its records by then. Other outputs
- * cannot be synchronized, which is no error. */
-static bool sync_output(void)
-{
-    if (fdatasync(STDOUT_FILENO) == 0 || errno == EINVAL || errno == EROFS) {
-        return true;
-    }
-    cli_error("cannot write the output: %s", strerror(errno));
-    return false;
-}
-
 static int print_records(struct sluice_consumer_shard *s, const struct sluice_consumer_records *r)
 {
     struct consume_context *m = s->user;
@@ -89,7 +77,7 @@ static int print_records(struct sluice_consumer_shard *s, const struct sluice_co
         records_out_add(&m->out, &one, 0, sub, base);
     }
     strbuf_free(&decoded);
-    if (!records_out_flush(&m->out) || !sync_output()) {
+    if (!records_out_flush(&m->out)) {
         consume_abort(m);
         return 1;
     }

@@ -17,11 +17,11 @@ struct consume_context {
     struct records_out out;
     struct kafka_bases *kafka;         /* NULL without --kafka-offsets */
     struct consume_decoders *decoders; /* NULL without --decode */
-    struct consume_pipe *pipe;         /* NULL unless records are printed to a pipe */
+    struct consume_pipe *pipe;         /* NULL unless records are printed to a pipe or a file */
 };
 
-/* consume_pipe.c. If standard output is a pipe, wraps o->process_records so that checkpoints follow
- * the pipe's reader. Otherwise returns NULL. */
+/* consume_pipe.c. If standard output is a pipe or a file, wraps o->process_records so that
+ * checkpoints follow the pipe's reader or the disk. Otherwise returns NULL. */
 struct consume_pipe *consume_pipe_open(struct sluice_consumer_options *o);
 void consume_pipe_close(struct consume_pipe *p);
 
