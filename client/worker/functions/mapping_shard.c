@@ -125,6 +125,15 @@ static void end_window(struct mapping_shard *s, struct key_group *l)
     s->dirty = true;
 }
 
+/* Returns true if a batch of several records used up its retries under earlier settings, and the
+ * current ones could isolate the failing record. Without an update, such a batch counts no attempts
+ * while it can be bisected, and never more than retries + 1. */
+static bool may_isolate_after_update(const struct mapping_shard *s, const struct key_group *l)
+{
+    return mapping_retries_exhausted(s, l) && ((s->m->bisect && l->n_ends < GROUP_ENDS_MAX) ||
+                                               (s->m->partial && l->attempts - 1 > s->m->retries));
+}
+
 /* Starts the key group's next call or failure report, if one is due. Returns the ms until its next
  * step, or UINT64_MAX to wait for an event. */
 static uint64_t group_step(struct mapping_shard *s, struct key_group *l)
@@ -156,6 +165,9 @@ static uint64_t group_step(struct mapping_shard *s, struct key_group *l)
         return wait;
     }
     const struct group_record *first = STAILQ_FIRST(&l->records);
+    if (n > 1 && may_isolate_after_update(s, l)) {
+        l->attempts = s->m->retries; /* leaves one attempt */
+    }
     if (old > 0) {
         mapping_discard_batch(s, l, old, EVENT_AGE_EXCEEDED);
     } else if (mapping_retries_exhausted(s, l)) {
@@ -310,6 +322,10 @@ static void format_reason(struct mapping_shard *s, const struct key_group *stuck
         strbuf_printf(&reason, "; %s record %s.%u",
                       s->state.stuck_refused ? "the function fails on" : "the batch starts at",
                       s->stuck_sequence, s->stuck_record.sub_sequence_number);
+    }
+    if (stuck != NULL && stuck->attempts > 0 && s->m->dead_letter != NULL && !s->m->gives_up &&
+        s->m->age_ms == 0) {
+        strbuf_printf(&reason, "; to use the dead-letter stream, set --retries and --bisect");
     }
     if (retention != 0 && age > retention / 2 && !source_never_expires(s)) {
         strbuf_printf(&reason, "%sthe oldest pending record expires in %llu minutes",

@@ -125,6 +125,51 @@ static void test_halves(void **state)
     fixture_close(g);
 }
 
+static void test_an_update_isolates_the_record_of_a_stuck_batch(void **state)
+{
+    (void)state;
+    for (int partial = 0; partial < 2; partial++) {
+        struct mapping_fixture *g = fixture_open((struct mapping){.dead_letter = "dead"});
+        feed_records(g, "a", 2);
+        run_steps(g);
+        for (int i = 0; i < 5; i++) {
+            complete_call(g, 0, FUNCTION_FAILED, "");
+            advance_clock(g, 60000);
+        }
+        complete_call(g, 0, FUNCTION_FAILED, "");
+        Sluice__JobState status;
+        mapping_shard_get_state(g->s, &status);
+        assert_non_null(strstr(status.reason, "set --retries"));
+
+        mapping_shard_close(g->s);
+        g->mapping.gives_up = true;
+        g->mapping.partial = partial;
+        g->mapping.bisect = !partial;
+        open_shard(g);
+        feed_records(g, "a", 2);
+        run_steps(g);
+        assert_true(g->calling[0]);
+        if (partial) {
+            char sequence[SEQNO_TEXT_MAX], text[200];
+            event_sequence(&g->s->source, g->calls[0].v[1], sequence);
+            snprintf(text, sizeof text, "{\"batchItemFailures\":[{\"itemIdentifier\":\"%s\"}]}",
+                     sequence);
+            complete_call(g, 0, FUNCTION_RETURNED, text);
+        } else {
+            complete_call(g, 0, FUNCTION_FAILED, "");
+            complete_call(g, 0, FUNCTION_RETURNED, "");
+        }
+        advance_clock(g, 60000);
+        complete_call(g, 0, FUNCTION_FAILED, "");
+        advance_clock(g, 60000);
+        assert_int_equal(g->letters.n, 1);
+        mapping_shard_failed(g->s, 0, NULL);
+        mapping_shard_get_state(g->s, &status);
+        assert_true(status.records_out == 1 && status.records_failed == 1);
+        fixture_close(g);
+    }
+}
+
 static void test_a_batch_whose_response_is_too_large_is_split(void **state)
 {
     (void)state;
@@ -479,6 +524,7 @@ int main(void)
         cmocka_unit_test(test_batches),
         cmocka_unit_test(test_retries_are_counted_and_survive_the_worker),
         cmocka_unit_test(test_halves),
+        cmocka_unit_test(test_an_update_isolates_the_record_of_a_stuck_batch),
         cmocka_unit_test(test_a_batch_whose_response_is_too_large_is_split),
         cmocka_unit_test(test_the_rest_of_a_batch_has_its_own_retries),
         cmocka_unit_test(test_a_record_that_is_named_goes_alone),
