@@ -26,6 +26,7 @@ enum {
     RESTART_MAX_MS = 60000,
     CAPACITY_RESTART_MAX_MS = 16 * 60000,
     SOURCE_CHECK_MS = 30000,
+    SOURCE_RECHECK_MS = 3000, /* while the job is reported as stuck on a source */
     HOUSEKEEPING_MS = 1000,
     STALE_RETRY_MS = 200,
     TASK_REFETCH_MS = 5000,
@@ -223,9 +224,9 @@ static int check_source_stream(struct job *j, const char *stream, uint64_t *rete
     }
     const char *message = reply.reason;
     err_set(err, "stream '%.100s': %.140s", stream,
-            message[0] != '\0'           ? message
-            : code == SLUICE_E_NOT_FOUND ? "it does not exist"
-                                         : sluice_error_text(code));
+            code == SLUICE_E_NOT_FOUND ? "it does not exist"
+            : message[0] != '\0'       ? message
+                                       : sluice_error_text(code));
     return code;
 }
 
@@ -477,7 +478,8 @@ static void job_step_housekeeping(struct job *j)
         }
     }
     job_outage_expire(j, false);
-    if (now - r->source_ms >= SOURCE_CHECK_MS) {
+    bool stuck = r->source == SLUICE_E_NOT_FOUND || r->source == SLUICE_E_DENIED;
+    if (now - r->source_ms >= (stuck ? SOURCE_RECHECK_MS : SOURCE_CHECK_MS)) {
         check_source_streams(j, r->task->job, &r->source);
         r->source_ms = now;
     }

@@ -87,6 +87,47 @@ describes() { sluice delivery describe archive | grep 'no worker has started'; }
 prints 'no worker has started it yet' until_ok 20 describes
 prints 'no worker that can run SQL is connected' sluice sql --remote 'SELECT 1'
 
+must "a user for the worker" exits 0 sluice user create runner
+must "its policy" exits 0 sluice policy set runner <(echo '{"Version": "2012-10-17",
+    "Statement": {"Effect": "Allow", "Action": "sluice:RunJobs", "Resource": "*"}}')
+must "the policy is attached" exits 0 sluice policy attach runner --user runner
+must "its certificate" exits 0 sluice cert user certs runner
+worker=(sluice-worker --endpoints "$native" --ca certs/ca.pem --cert certs/user-runner.pem
+    --key certs/user-runner.key --metrics '' --functions off --queries off)
+status_has() { sluice delivery describe "$1" | grep -- "$2"; }
+"${worker[@]}" 2>>"$work/worker.log" &
+worker_pid=$!
+prints 'file deliveries are disabled on this worker' until_ok 20 status_has archive disabled
+kill $worker_pid && wait $worker_pid
+prints 'no worker is running it' until_ok 20 status_has archive 'no worker is'
+
+must "a source" exits 0 sluice stream create source
+must "a dead-letter stream" exits 0 sluice stream create failed
+must "the delivery is deleted" exits 0 sluice delivery delete archive
+must "another delivery" exits 0 sluice delivery create copy --from source --to files:copy/ \
+    --every 1s --require json --dead-letter failed
+must "its source is deleted" exits 0 sluice stream delete source --force
+prints 'does not exist' until_ok 20 status_has copy exist
+"${worker[@]}" --file-directory "$work" 2>>"$work/worker.log" &
+worker_pid=$!
+check "the worker misses the source" \
+    until_ok 20 grep -q "waiting: stream 'source': it does not exist" "$work/worker.log"
+check "the source returns" exits 0 sluice stream create source
+check "a bad record" exits 0 sluice put source misspelled.conf
+check "the status soon recovers" until_ok 15 status_has copy '^state  *running'
+names_typo() { sluice dead-letter list failed --job delivery:typo 2>&1 | grep 'jobs other than'; }
+check "a misspelled --job is pointed out" until_ok 20 names_typo
+kill $worker_pid && wait $worker_pid
+
+head -c 2000000 /dev/urandom | base64 -w 10000 >random
+must "records that do not compress" exits 0 sluice put orders random
+must "quotas" exits 0 sluice quota set --user admin --shards 1 --stored-bytes 1MiB
+prints 'the shard quota of' sluice stream create other
+is_full() { sluice quota usage | grep 'refusing puts'; }
+check "the usage shows it" until_ok 20 is_full
+prints 'the storage quota of' sluice put orders random
+must "the quotas are deleted" exits 0 sluice quota delete --user admin
+
 for n in 2 3; do
     must "node $n stops" exits 0 "$cluster" stop $n --dir "$work/c"
 done

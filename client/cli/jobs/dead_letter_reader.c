@@ -19,6 +19,7 @@ struct dead_letter_reader {
     struct sluice_reader *shard; /* NULL between shards */
     uint64_t end_offset;
     bool shard_ended;
+    bool saw_job, saw_other_job; /* among the dead letters that were read */
     struct dead_letter_parts parts;
     STAILQ_HEAD(, failed_letter) ready;
     int status;
@@ -36,6 +37,10 @@ static void on_records(struct sluice_reader *shard, const struct sluice_records 
     for (size_t i = 0; i < batch->n && batch->v[i].offset < r->end_offset; i++) {
         struct failed_letter *l =
             dead_letter_parts_add(&r->parts, batch->v[i].data, batch->v[i].data_len);
+        if (l != NULL && r->job != NULL) {
+            r->saw_job |= strcmp(r->job, l->job) == 0;
+            r->saw_other_job |= strcmp(r->job, l->job) != 0;
+        }
         if (l != NULL && is_selected(r, l)) {
             STAILQ_INSERT_TAIL(&r->ready, l, next);
         } else {
@@ -157,6 +162,9 @@ int dead_letter_reader_close(struct dead_letter_reader *r)
     if (r->parts.foreign > 0) {
         fprintf(stderr, "sluice: ignored %" PRIu64 " records that are not dead letters\n",
                 r->parts.foreign);
+    }
+    if (read_all && r->saw_other_job && !r->saw_job && !r->cli->json) {
+        fprintf(stderr, "sluice: found only dead letters of jobs other than %s\n", r->job);
     }
     int status = r->status;
     if (read_all && r->parts.incomplete > 0) {
