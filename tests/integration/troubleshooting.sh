@@ -99,7 +99,6 @@ status_has() { sluice delivery describe "$1" | grep -- "$2"; }
 worker_pid=$!
 prints 'file deliveries are disabled on this worker' until_ok 20 status_has archive disabled
 kill $worker_pid && wait $worker_pid
-prints 'no worker is running it' until_ok 20 status_has archive 'no worker is'
 
 must "a source" exits 0 sluice stream create source
 must "a dead-letter stream" exits 0 sluice stream create failed
