@@ -312,6 +312,7 @@ struct groups {
     struct links *links;
     struct group_slot *slots;      /* by id */
     unsigned n_groups, cap_groups;
+    unsigned needs_cursor;         /* in slots; the journal asks about groups in the order of ids */
     struct beat_out **beats;       /* one per node that idle groups here have followers on */
     unsigned n_beats;
     uint64_t *removed;             /* ids, sorted */

@@ -386,7 +386,7 @@ static void on_needs(void *arg, uint64_t id, struct journal_needs *out)
 {
     struct groups *gs = arg;
     *out = (struct journal_needs){0}; /* unknown here (not opened yet): everything is needed */
-    const struct group *g = groups_find(gs, id);
+    const struct group *g = groups_find_near(gs, id, &gs->needs_cursor);
     if (g != NULL) {
         out->entry_needed = g->snap_durable + 1;
         out->offset_needed = g->trim_durable;
