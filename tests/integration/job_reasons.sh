@@ -75,7 +75,8 @@ state function bad "running: its last call failed"
 for name in good large lacking; do state function $name 'running$'; done
 
 # ---- warnings, and a worker without functions ----
-for stream in orders copies failed; do sluice stream create $stream --shards 1; done
+sluice stream create orders --shards 2 # a job runs on as many workers as it has shards
+for stream in copies failed; do sluice stream create $stream --shards 1; done
 sluice stream columns orders 'id BIGINT'
 sluice connection create disk --kind files --address out
 check "an interval of 0 is explained" matches "default, which is 5m" \
