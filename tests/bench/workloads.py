@@ -65,6 +65,7 @@ class Workload:
 def create_topic(cluster: Cluster, partitions: int = 12) -> Iterator[str]:
     name = next(stream_names)
     java.call(cluster, name, "create", partitions)
+    cluster.spread_leaders(args.sluice, name)
     cluster.settle()
     yield name
     java.call(cluster, name, "delete")
@@ -74,6 +75,7 @@ def create_topic(cluster: Cluster, partitions: int = 12) -> Iterator[str]:
 def create_stream(cluster: Cluster) -> Iterator[str]:
     name = next(stream_names)
     cluster.run(args.sluice, "stream", "create", name, "--shards=12", "--limits=off")
+    cluster.spread_leaders(args.sluice, name)
     cluster.settle()
     yield name
     cluster.run(args.sluice, "stream", "delete", name, "--force")

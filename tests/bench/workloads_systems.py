@@ -79,6 +79,24 @@ class Cluster:
     def run(self, *command: str | Path) -> str:
         return subprocess.check_output(command, env=self.env, text=True)
 
+    def spread_leaders(self, sluice: str, stream: str) -> None:
+        """Spreads one stream evenly, as Kafka does. Sluice counts the leaders of all streams."""
+        if "KAFKA_CA" in self.env:
+            return
+        deadline = time.monotonic() + 120  # a node is excluded for a while after a slow flush
+        while time.monotonic() < deadline:
+            shards = json.loads(self.run(sluice, "-o", "json", "shard", "list", stream))
+            led = {n: [s["shard"] for s in shards if s["leader"] == n] for n in (1, 2, 3)}
+            least, _, most = sorted((len(numbers), n) for n, numbers in led.items())
+            if all(shard["leader"] for shard in shards):
+                if most[0] - least[0] <= 1:
+                    return
+                words = f"shard transfer {stream} {led[most[1]][0]} --to {least[1]}"
+                with contextlib.suppress(subprocess.CalledProcessError):
+                    self.run(sluice, *words.split())
+            time.sleep(0.5)
+        raise SystemExit(f"cannot spread the leaders of {stream}")
+
     def run_load(self, program: str, endpoints: str, words: list[str]) -> Result:
         ports = ",".join(re.findall(r":(\d+)", self.env[endpoints]))
         pids = ",".join(map(str, self.pids))

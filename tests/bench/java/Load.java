@@ -2,7 +2,6 @@ import java.io.FileReader;
 import java.io.IOException;
 import java.util.ArrayList;
 import java.util.Arrays;
-import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.Properties;
@@ -115,7 +114,7 @@ final class Load {
             var settings = Map.of("min.insync.replicas", "2");
             admin.createTopics(List.of(new NewTopic(topic, partitions, NODES).configs(settings)))
                 .all().get();
-            await("evenly spread leaders and replicas in sync", () -> isBalanced(admin));
+            await("leaders and replicas in sync", () -> isInSync(admin));
         }
     }
 
@@ -130,14 +129,11 @@ final class Load {
         }
     }
 
-    private boolean isBalanced(Admin admin) throws Exception {
+    private boolean isInSync(Admin admin) throws Exception {
         try {
             var partitions =
                 admin.describeTopics(List.of(topic)).allTopicNames().get().get(topic).partitions();
-            int share = (partitions.size() + NODES - 1) / NODES;
-            var led = new HashMap<Integer, Integer>();
-            return partitions.stream().allMatch(p -> p.leader() != null && p.isr().size() == NODES
-                && led.merge(p.leader().id(), 1, Integer::sum) <= share);
+            return partitions.stream().allMatch(p -> p.leader() != null && p.isr().size() == NODES);
         } catch (ExecutionException error) {
             if (error.getCause() instanceof RetriableException) {
                 return false;
