@@ -86,10 +86,14 @@ class Normalizer:
 
     def hide_added_partitions(self, operation: Operation, struct: Message) -> None:
         """Manual: they have the committed offset 0, which no operation commits."""
-        if operation.api == "OffsetFetch" and "partitions" in struct:
-            struct["partitions"] = [
-                p for p in struct["partitions"] if p["committed_offset"] > 0 or error(p) != "NONE"
+        if operation.api != "OffsetFetch":
+            return
+        for topic in [topic for topic in struct.get("topics", []) if topic["partitions"]]:
+            topic["partitions"] = [
+                p for p in topic["partitions"] if p["committed_offset"] > 0 or error(p) != "NONE"
             ]
+            if not topic["partitions"] and operation.request["topics"] is None:
+                struct["topics"].remove(topic)
 
     def hide_uncertain_highest(self, operation: Operation, struct: Message) -> None:
         """Kafka finds the highest timestamp also among deleted records, until their segment is
