@@ -162,7 +162,7 @@ static const char *find_difference(const struct source_event *a, const struct so
     const struct batch_record *r = &a->record, *s = &b->record;
     const struct batch_extras *x = &a->extras, *y = &b->extras;
     if ((r->key == NULL) != (s->key == NULL) ||
-        str_compare_bytes(r->key, r->key_len, s->key, s->key_len) != 0) {
+        (r->key != NULL && str_compare_bytes(r->key, r->key_len, s->key, s->key_len) != 0)) {
         return "has another key in the copy";
     }
     if (x->null_value != y->null_value ||
