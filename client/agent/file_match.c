@@ -8,7 +8,9 @@
 
 /* tolerance for equal mtimes: compression keeps the mtime but may drop its fraction */
 enum { SAME_TIME_S = 2 };
-#define COPYING_NS 5000000000u /* a file unmodified for this long is not a copy in progress */
+/* A file unmodified for this long is not a copy in progress. logrotate usually runs at the lowest
+ * priority, so its copy can stall on a busy machine. */
+#define COPYING_NS 60000000000u
 
 enum name_relation {
     NAME_UNRELATED,

@@ -8,7 +8,7 @@ static void test_copied_and_emptied(void **state)
     start_flow("app.log*", true);
     append_lines("app.log", 0, 50);
     scan_and_read();
-    run_shell("touch app.log.1");
+    run_shell("touch app.log.1 && sleep 6"); /* the copy stalls on a busy machine */
     scan_and_read();
     run_shell("head -c 500 app.log >app.log.1"); /* the copy is still incomplete */
     scan_and_read();
