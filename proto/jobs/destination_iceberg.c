@@ -181,8 +181,9 @@ static bool check_table(const Sluice__Delivery *d, char err[ERR_MAX])
 
 enum iceberg_auth iceberg_parse_auth(const char *text, const char **service)
 {
-    *service = str_skip_prefix(&text, "sigv4:") ? text : NULL;
-    if (*service != NULL) {
+    *service = NULL;
+    if (str_skip_prefix(&text, "sigv4:")) {
+        *service = text;
         size_t n = strspn(text, "abcdefghijklmnopqrstuvwxyz0123456789-");
         return n > 0 && text[n] == '\0' ? ICEBERG_AUTH_SIGV4 : ICEBERG_AUTH_UNKNOWN;
     }

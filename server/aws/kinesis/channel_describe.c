@@ -158,7 +158,7 @@ static void write_s3_destination(struct call *c, struct aws_writer *w, const Slu
     }
     if (channel_has_table(d)) {
         write_table(w, d);
-    } else {
+    } else if (d->objects != NULL) {
         write_storage(c, w, d);
     }
     aws_write_object_end(w);

@@ -181,7 +181,8 @@ static struct iceberg_value read_partition_value(struct cursor *c, enum column_k
     struct iceberg_value v = {.is_set = cursor_u8(c) != NULL_BRANCH};
     uint64_t n = v.is_set ? cursor_varint(c) : 0;
     if (kind == COLUMN_STRING) {
-        v.text = (struct text_span){cursor_take(c, unzigzag(n)), unzigzag(n)};
+        v.text.p = cursor_take(c, unzigzag(n));
+        v.text.n = v.text.p != NULL ? unzigzag(n) : 0;
     } else {
         v.number = (int64_t)(kind == COLUMN_BOOLEAN ? n : unzigzag(n));
     }
