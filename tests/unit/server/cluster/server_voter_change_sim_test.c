@@ -50,7 +50,8 @@ SEEDED(three_to_two_drops_the_hung_voter, 4)
     lower_count_after_hang(w, 3, 2);
 }
 
-SEEDED(five_to_three_drops_the_hung_voter, 3)
+/* In some seeds, the planner would have dropped the hung voter anyway. */
+SEEDED(five_to_three_drops_the_hung_voter, 10)
 {
     lower_count_after_hang(w, 5, 3);
 }
