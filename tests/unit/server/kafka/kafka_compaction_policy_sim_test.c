@@ -143,13 +143,16 @@ STORY(a_record_above_the_size_limit_is_kept_without_endless_passes)
 STORY(k14_a_pass_brings_back_no_record_that_is_deleted_meanwhile)
 {
     struct kafka_client *c = open_with_retention(w, EAGER);
-    for (uint64_t delay_ms = 0; delay_ms < 16; delay_ms++) {
+    for (uint64_t round = 0; round < 32; round++) {
         write_keys(c, 0, 0, 10, 10);
         await_pass(w);
-        run_ms(w, delay_ms);
+        run_ms(w, round / 2);
         CHECK(delete_before(c, model->n - 3) == 0);
         run_ms(w, 2000);
         CHECK(has_retained(c, model->n - 3, 3));
+        if (round % 2 == 1) { /* the next deletion finds the copy empty, and must still wait */
+            CHECK(delete_before(c, model->n) == 0);
+        }
     }
 }
 
