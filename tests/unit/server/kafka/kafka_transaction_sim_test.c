@@ -166,6 +166,35 @@ BOTH_PROTOCOLS(x2_batches_and_joins_race_with_the_abort)
     CHECK(stored > 50 && refused > 50 && has_committed(w, 0));
 }
 
+static void hang_disks(struct world *w, bool on)
+{
+    for (unsigned node = 0; node < 3; node++) {
+        sim_host_hang(w->nodes[node].host, on ? SIM_HANG_WRITES : 0, SIM_ALL_LANES);
+    }
+}
+
+BOTH_PROTOCOLS(x2_a_batch_is_refused_while_the_end_is_in_flight)
+{
+    struct test_transactor t = start_producer(w, implicit);
+    const struct shard *s = txn_leader_of(w, "s", 0);
+    struct kafka_client *late = kafka_dial(w, txn_node_of(s));
+    write_everywhere(&t, 0);
+    const struct kafka_end_txn_request end = {t.id, t.producer, t.epoch, true};
+    int32_t ending = KAFKA_SEND(t.c, implicit ? 5 : 3, &end);
+    for (uint64_t before = group_last_index(s->group); group_last_index(s->group) == before;) {
+        sim_run_until(w->sim, sim_now_ns(w->sim) + MS / 100);
+    }
+    hang_disks(w, true);
+    const struct kafka_produce_request *q = txn_produce_request(&t, 0, numbered(ABORTED, 1));
+    int32_t producing = KAFKA_SEND(late, txn_produce_version(&t), q);
+    run_ms(w, 50);
+    CHECK(s->state.transactions->n_open == 1);
+    hang_disks(w, false);
+    CHECK(outcome(late, producing)->error_code != 0);
+    kafka_await(t.c, ending, TXN_REPLY_MS);
+    CHECK(txn_error_of(&t.c->sent[ending]) == 0 && has_committed(w, 1));
+}
+
 STORY(x2_a_batch_needs_an_added_partition)
 {
     struct test_transactor t = start_producer(w, false);
@@ -489,6 +518,7 @@ int main(void)
         cmocka_unit_test(x1_a_new_coordinator_knows_every_participant),
         cmocka_unit_test(x1_a_commit_waits_for_an_unavailable_participant),
         cmocka_unit_test(x2_batches_and_joins_race_with_the_abort),
+        cmocka_unit_test(x2_a_batch_is_refused_while_the_end_is_in_flight),
         cmocka_unit_test(x2_a_batch_needs_an_added_partition),
         cmocka_unit_test(x2_only_a_batch_of_the_open_transaction_is_a_duplicate),
         cmocka_unit_test(x2_a_closed_shard_confirms_its_duplicates),
