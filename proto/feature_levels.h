@@ -7,10 +7,10 @@
 
 enum {
     /* The highest level that this version's nodes support. */
-    FEATURE_LEVEL = 16,
+    FEATURE_LEVEL = 17,
     /* The level of this version's workers (JobTask.features). A worker would ignore the settings
      * of a higher level, so nodes do not give it such a job. */
-    JOB_WORKER_LEVEL = 16,
+    JOB_WORKER_LEVEL = 17,
 };
 
 enum {
@@ -137,6 +137,8 @@ enum {
     JOB_SOURCE_FEATURE_LEVEL = 16, /* of "j/h/", "j/t/" and resynchronizing */
     QUERY_SNAPSHOT_LEVEL = 16,
     SCALING_LIMITS_LEVEL = 16,
+
+    FEATURE_LEVEL_NEAR_BOUNDARIES = 17, /* see reshard_is_even() */
 };
 
 #endif

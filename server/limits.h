@@ -23,4 +23,7 @@ struct write_limits {
 };
 enum { WRITE_BYTES_DEFAULT = 1 << 20, WRITE_RECORDS_DEFAULT = 1000 };
 
+/* A shard's leader reports this many hash keys that divide its load into equal parts. */
+enum { HEAT_REPORTED_CUTS = 7 };
+
 #endif

@@ -5,10 +5,8 @@
 
 void quota_init(struct quota *q, uint64_t rate, uint64_t burst, uint64_t now_ms)
 {
-    if (rate > INT64_MAX / 1000000) {
-        rate = INT64_MAX / 1000000;
-    }
-    *q = (struct quota){ .rate = rate, .burst = burst != 0 ? min_u64(burst, INT64_MAX / 1000000) : rate, .at_ms = now_ms };
+    rate = min_u64(rate, QUOTA_MAX);
+    *q = (struct quota){ .rate = rate, .burst = burst != 0 ? min_u64(burst, QUOTA_MAX) : rate, .at_ms = now_ms };
     q->milli = (int64_t)(q->burst * 1000);
 }
 
@@ -52,4 +50,22 @@ void quota_take(struct quota *q, uint64_t n, uint64_t now_ms)
     }
     refill(q, now_ms);
     q->milli -= (int64_t)(min_u64(n, INT64_MAX / 4000000) * 1000);
+}
+
+void quota_refund(struct quota *q, uint64_t n)
+{
+    q->milli += (int64_t)min_u64(n * 1000, (uint64_t)((int64_t)(q->burst * 1000) - q->milli));
+}
+
+void quota_resize(struct quota *q, uint64_t rate, uint64_t burst, uint64_t now_ms)
+{
+    if (q->rate == rate && q->burst == min_u64(burst, QUOTA_MAX)) {
+        return;
+    }
+    if (q->rate != 0) {
+        refill(q, now_ms);
+    }
+    uint64_t used = (uint64_t)((int64_t)(q->burst * 1000) - q->milli);
+    quota_init(q, rate, burst, now_ms);
+    q->milli -= (int64_t)min_u64(used, q->burst * 1000);
 }

@@ -5,6 +5,8 @@
 #include <stdbool.h>
 #include <stdint.h>
 
+#define QUOTA_MAX ((uint64_t)INT64_MAX / 1000000) /* higher rates and bursts are lowered to it */
+
 /* rate tokens per second, up to `burst` saved. rate 0: no limit. Tokens are kept in thousandths, so that slow rates add up exactly. */
 struct quota {
     uint64_t rate, burst;
@@ -18,5 +20,11 @@ void quota_init(struct quota *q, uint64_t rate, uint64_t burst, uint64_t now_ms)
 uint64_t quota_wait_ms(struct quota *q, uint64_t n, uint64_t now_ms);
 /* Takes n tokens, whether they are there or not. */
 void quota_take(struct quota *q, uint64_t n, uint64_t now_ms);
+
+/* Returns n tokens, as far as the bucket holds them. */
+void quota_refund(struct quota *q, uint64_t n);
+/* Changes the rate and the burst, and keeps what has been used of the burst, up to all of the new
+ * one. A bucket that is all zero becomes full. */
+void quota_resize(struct quota *q, uint64_t rate, uint64_t burst, uint64_t now_ms);
 
 #endif

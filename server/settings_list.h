@@ -255,6 +255,9 @@
     X(NUMBER, shard_records_per_s, "shard-records-per-s", 1000, 0, 1099511627776, CLUSTER, \
       "Write limit per shard, in records per second; 0 means unlimited. On-demand streams scale " \
       "based on this limit.") \
+    X(NUMBER, saved_capacity_s, "saved-capacity-s", 300, 0, 300, CLUSTER, \
+      "How much unused write and read capacity a shard of an on-demand stream saves for bursts. " \
+      "With 0, it throttles at its limits, as in Kinesis.") \
     X(BOOL, hot_key_names, "hot-key-names", 1, 0, 1, CLUSTER, \
       "Show administrators the partition keys that account for much of a shard's load. If " \
       "false, only their hash keys are shown.") \

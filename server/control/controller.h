@@ -94,6 +94,10 @@ struct replica_heat {
     uint64_t busy_ago_ms;
     struct hash128 half;
     bool has_half, full;
+    bool measures_overload, has_cuts;
+    uint32_t overload_permille, overload_s;
+    uint64_t kafka_records_per_s;
+    struct hash128 cuts[HEAT_REPORTED_CUTS];
     struct replica_hot_key { struct hash128 hash; char name[44]; uint32_t permille; } keys[REPLICA_HOT_KEYS];
     unsigned n_keys;
 };

@@ -298,7 +298,6 @@ int shard_open(struct lane *l, const struct shard_open_options *o, struct shard 
     shard_state_init(&s->state);
     s->state.ignore_producers = (l->node->settings.test_disable_server & SERVER_RULE_F20) != 0;
     s->batches = batch_log_open(l->journal, o->group);
-    shard_limits_init(s);
     LIST_INSERT_HEAD(&l->shards, s, others);
     id_table_add(&l->by_group, o->group, s);
     l->n_shards++;

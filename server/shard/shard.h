@@ -16,6 +16,7 @@
 #include "server/shard/request.h"
 #include "server/quota.h"
 #include "server/shard/shard_batches.h"
+#include "server/shard/shard_capacity.h"
 #include "server/shard/shard_items.h"
 #include "server/shard/shard_lag.h"
 #include "server/shard/shard_state.h"
@@ -81,8 +82,7 @@ struct shard {
     STAILQ_HEAD(, request) queue;
     uint64_t queue_bytes;
     uint64_t pipeline_paused_until_ms;
-    struct quota bytes, records;   /* what is put */
-    struct quota read_calls, read_payload, position_calls; /* what is read with `shared` */
+    struct shard_capacity capacity;
     struct group_propose control;  /* one entry of its own at a time */
     bool control_busy, control_due; /* due: could not be proposed */
     uint32_t fences_in_flight, fences_looked, fences_counted; /* FENCE entries; how many of the fenced producers were looked at, and how many are in the lane's metrics */
@@ -207,7 +207,6 @@ uint64_t shard_expiry_time(struct shard *s);
 bool shard_clock_back(struct shard *s, uint64_t *to_ms);
 
 /* shard_limits.c */
-void shard_limits_init(struct shard *s);              /* all buckets are full: also after a change of the leader */
 bool shard_limited(const struct shard *s);            /* do the throughput limits hold? */
 /* A shared read, which the leader alone serves, and only within the limits. False: it was answered NOT_LEADER or THROTTLED. calls: the bucket it takes one from. */
 bool shard_shared_read_ok(struct shard *s, struct request *r, struct quota *calls);

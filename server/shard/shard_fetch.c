@@ -233,7 +233,7 @@ static void read_done(struct shard_batches *b)
     struct lane_metrics *m = &s->lane->metrics;
     shard_used_read(s, &s->usage, 0, b, r->u.fetch.offset);
     if (r->u.fetch.shared) {
-        quota_take(&s->read_payload, min_u64(shard_batches_weight(b, r->u.fetch.offset), SHARD_FETCH_BYTES_MAX), env_now_ms(s->lane->env));
+        shard_capacity_charge_read(s, NULL, b, r->u.fetch.offset);
     }
     traffic_charge(shard_quota_user(s, r), QUOTA_BYTES_OUT, read->bytes);
     s->read_bytes += read->bytes;
@@ -425,13 +425,13 @@ void shard_fetch(struct shard *s, struct request *r)
     struct fetch *f = &r->u.fetch;
     if (f->shared) {
         if (f->mode == SLUICE__READ_MODE__CHARGE) {
-            quota_take(&s->read_payload, min_u64(f->max_bytes, SHARD_FETCH_BYTES_MAX),
+            quota_take(&s->capacity.read_payload, min_u64(f->max_bytes, SHARD_FETCH_BYTES_MAX),
                        env_now_ms(s->lane->env));
             answer_empty(s, r);
             return;
         }
         f->max_records = f->max_records != 0 ? (uint32_t)min_u64(f->max_records, SHARD_SHARED_RECORDS_MAX) : SHARD_SHARED_RECORDS_MAX;
-        if (!f->continued && !shard_shared_read_ok(s, r, &s->read_calls)) {
+        if (!f->continued && !shard_shared_read_ok(s, r, &s->capacity.read_calls)) {
             return;
         }
     }

@@ -8,17 +8,6 @@
 #include "server/shard/shard.h"
 #include "server/shard/shard_settings.h"
 
-void shard_limits_init(struct shard *s)
-{
-    const struct settings *set = &s->lane->settings;
-    uint64_t now = env_now_ms(s->lane->env);
-    quota_init(&s->bytes, set->shard_bytes_per_s, 0, now);
-    quota_init(&s->records, set->shard_records_per_s, 0, now);
-    quota_init(&s->read_calls, set->shard_read_calls_per_s, 0, now);
-    quota_init(&s->position_calls, set->shard_read_calls_per_s, 0, now);
-    quota_init(&s->read_payload, set->shard_read_bytes_per_s, 0, now);
-}
-
 void shard_apply_settings(struct lane *l, const struct settings *settings)
 {
     const struct settings *old = &l->settings;
@@ -26,7 +15,7 @@ void shard_apply_settings(struct lane *l, const struct settings *settings)
                    old->shard_records_per_s != settings->shard_records_per_s ||
                    old->shard_read_calls_per_s != settings->shard_read_calls_per_s ||
                    old->shard_read_bytes_per_s != settings->shard_read_bytes_per_s ||
-                   old->push_bytes_per_s != settings->push_bytes_per_s ||
+                   old->saved_capacity_s != settings->saved_capacity_s ||
                    old->hot_key_names != settings->hot_key_names;
     l->settings = *settings;
     if (!changed) {
@@ -34,8 +23,7 @@ void shard_apply_settings(struct lane *l, const struct settings *settings)
     }
     struct shard *s;
     LIST_FOREACH (s, &l->shards, others) {
-        shard_limits_init(s);
-        shard_push_reset_limits(s);
+        s->capacity = (struct shard_capacity){0};
         if (s->heat != NULL) {
             heat_configure(s->heat, settings_write_limits(settings), settings->hot_key_names);
         }
@@ -64,7 +52,8 @@ bool shard_shared_read_ok(struct shard *s, struct request *r, struct quota *call
         shard_not_leader(s, r);
         return false;
     }
-    if (faults_enabled() && calls == &s->read_calls &&
+    shard_capacity_refresh(s);
+    if (faults_enabled() && calls == &s->capacity.read_calls &&
         fault_applies(s->lane, r->caller, r->stream_id) &&
         fault_hit_during(s->lane, FAULT_THROTTLE_READS, FAULT_THROTTLE_MS)) {
         return throttled(s, r, "fetches", calls->rate, FAULT_THROTTLE_MS);
@@ -74,11 +63,11 @@ bool shard_shared_read_ok(struct shard *s, struct request *r, struct quota *call
     }
     uint64_t now = env_now_ms(s->lane->env), wait = quota_wait_ms(calls, 1, now);
     if (wait > 0) {
-        return throttled(s, r, calls == &s->read_calls ? "fetches" : "position lookups",
+        return throttled(s, r, calls == &s->capacity.read_calls ? "fetches" : "position lookups",
                          calls->rate, wait);
     }
-    if (calls == &s->read_calls && (wait = quota_wait_ms(&s->read_payload, 1, now)) > 0) { /* a large answer is paid back first */
-        return throttled(s, r, "bytes", s->read_payload.rate, wait);
+    if (calls == &s->capacity.read_calls && (wait = shard_capacity_read_wait_ms(s, NULL)) > 0) { /* a large answer is paid back first */
+        return throttled(s, r, "bytes", s->capacity.read_payload.rate, wait);
     }
     quota_take(calls, 1, now);
     return true;

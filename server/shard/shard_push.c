@@ -19,7 +19,6 @@
 #include "server/shard/shard_committed.h"
 #include "server/shard/shard_compacted.h"
 #include "server/shard/shard_quota.h"
-#include "server/shard/shard_settings.h"
 #include "server/tiering/shard/tier_guard.h"
 #include "sluice.pb-c.h"
 
@@ -188,9 +187,7 @@ static void read_done(struct shard_batches *b)
     u->arrival_ms = read->from_copy ? read->arrival_ms : 0;
     u->credit -= (int64_t)read->bytes;
     shard_used_read(s, &u->place->usage, u->consumer, b, u->offset);
-    if (shard_limited(s)) {
-        quota_take(&u->place->bytes, shard_batches_weight(b, u->offset), now);
-    }
+    shard_capacity_charge_read(s, &u->place->bytes, b, u->offset);
     u->offset = read->read.next_offset;
     u->pushed_ms = now;
     traffic_charge(shard_quota_user(s, u->request), QUOTA_BYTES_OUT, read->bytes);
@@ -296,7 +293,7 @@ static void step(struct subscription *u)
             return;
         }
         if (u->offset < shard_visible_end(s, false) && u->credit > 0) {
-            uint64_t rate_ms = shard_limited(s) ? quota_wait_ms(&u->place->bytes, 1, now) : 0;
+            uint64_t rate_ms = shard_capacity_read_wait_ms(s, &u->place->bytes);
             if (rate_ms == 0) {
                 rate_ms = wait_for_quota(u, now);
             }
@@ -357,13 +354,6 @@ static int may_take(const struct push_place *p, const struct subscribe *q, uint6
     return (int64_t)now - p->began_ms < SHARD_PUSH_IN_USE_MS ? SLUICE_E_IN_USE : 0;
 }
 
-void shard_push_reset_limits(struct shard *s)
-{
-    for (struct push_place *p = s->places; p != NULL; p = p->next) {
-        quota_init(&p->bytes, s->lane->settings.push_bytes_per_s, 0, env_now_ms(s->lane->env));
-    }
-}
-
 /* Who had it is told. */
 static struct push_place *take_place(struct shard *s, const struct subscribe *q, uint64_t now)
 {
@@ -371,7 +361,6 @@ static struct push_place *take_place(struct shard *s, const struct subscribe *q,
     if (p == NULL) {
         p = xcalloc(1, sizeof *p);
         p->consumer = q->consumer;
-        quota_init(&p->bytes, s->lane->settings.push_bytes_per_s, 0, now);
         p->next = s->places;
         s->places = p;
     } else if (p->holder != NULL) {

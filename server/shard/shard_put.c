@@ -434,7 +434,7 @@ static bool step_put(struct shard *s, struct request *r)
         return false; /* perhaps all clocks are; it would get a time of before, and be trimmed at once if that is long ago */
     }
     if (shard_limited(s)) {
-        uint64_t wait = max_u64(quota_wait_ms(&s->bytes, batch_header_weight(&put->header), now_ms), quota_wait_ms(&s->records, put->header.record_count, now_ms));
+        uint64_t wait = shard_capacity_put_wait_ms(s, put);
         if (wait > 0) {
             s->lane->metrics.put_throttled_total++;
             shard_refused(s, METER_WRITE_EXCEEDED, put->header.record_count);
@@ -495,8 +495,7 @@ static bool step_put(struct shard *s, struct request *r)
     s->time_in_flight = time_ms;
     s->highest_in_flight = put->header.highest_ms;
     if (shard_limited(s)) {
-        quota_take(&s->bytes, batch_header_weight(&put->header), now_ms);
-        quota_take(&s->records, put->header.record_count, now_ms);
+        shard_capacity_charge_put(s, put);
     }
     if (key_of(put, &put->pending.key)) {
         dedupe_in_flight_add(s->in_flight, s->state.dedupe, &put->pending);

@@ -304,7 +304,7 @@ void shard_position(struct shard *s, struct request *r)
         shard_not_leader(s, r);
         return;
     }
-    if (r->u.position.shared && !shard_shared_read_ok(s, r, &s->position_calls)) {
+    if (r->u.position.shared && !shard_shared_read_ok(s, r, &s->capacity.position_calls)) {
         return;
     }
     switch (r->u.position.kind) {

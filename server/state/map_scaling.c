@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "proto/base.h"
+#include "server/state/controller_entry.h"
 
 enum { HAS_LIMITS = 128 };
 
@@ -114,6 +115,15 @@ void map_scaling_set_max(struct map_scaling **s, uint32_t max_shards)
 void map_scaling_pause_merges(struct map_scaling **s, uint64_t until_ms)
 {
     copy_for_write(s)->limits.merges_paused_until_ms = until_ms;
+}
+
+uint32_t map_scaling_limit_percent(const struct map_stream *s, uint64_t now_ms)
+{
+    if (now_ms >= s->scaling_paused_until_ms || s->n_open == 0) {
+        return 100;
+    }
+    uint32_t max = map_scaling_limits(s->scaling).max_shards;
+    return (uint32_t)max_u64(100, 100ull * (max != 0 ? max : STREAM_SHARDS_MAX) / s->n_open);
 }
 
 void map_scaling_encode(const struct map_scaling *s, struct out_buffer *out)

@@ -81,6 +81,11 @@ static inline struct scaling_limits map_scaling_limits(const struct map_scaling 
     return s != NULL ? s->limits : (struct scaling_limits){0};
 }
 
+struct map_stream;
+/* Returns the limits of an on-demand stream's shards as a percentage of the cluster's. While keyed
+ * Kafka writes forbid splits, the open shards share the capacity of the stream's maximum. */
+uint32_t map_scaling_limit_percent(const struct map_stream *s, uint64_t now_ms);
+
 void map_scaling_encode(const struct map_scaling *s, struct out_buffer *out);
 struct map_scaling *map_scaling_decode(struct cursor *c); /* errors are recorded in the cursor */
 

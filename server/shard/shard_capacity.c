@@ -1,0 +1,114 @@
+/* shard_capacity.c: see shard_capacity.h. */
+#include "server/shard/shard_capacity.h"
+
+#include "proto/base.h"
+#include "proto/batch_layout.h"
+#include "server/shard/shard.h"
+#include "server/state/map_scaling.h"
+
+enum { NOMINAL_PERCENT = 100 };
+
+static void configure_bucket(const struct shard *s, struct quota *bucket, uint64_t nominal_rate)
+{
+    const struct shard_capacity *c = &s->capacity;
+    uint64_t rate = min_u64(nominal_rate * c->percent / NOMINAL_PERCENT, QUOTA_MAX);
+    uint64_t seconds = c->on_demand ? max_u64(s->lane->settings.saved_capacity_s, 1) : 1;
+    quota_resize(bucket, rate, rate * seconds, env_now_ms(s->lane->env));
+}
+
+void shard_capacity_refresh(struct shard *s)
+{
+    struct shard_capacity *c = &s->capacity;
+    const struct cluster_map *map = s->lane->map;
+    uint64_t version = map != NULL ? map->version : 0;
+    if (c->percent != 0 && c->map_version == version &&
+        (c->percent == NOMINAL_PERCENT || env_wall_ms(s->lane->env) < c->raised_until_ms)) {
+        return;
+    }
+    const struct map_stream *stream =
+        map != NULL ? cluster_map_stream_by_id(map, s->state.identity.stream_id) : NULL;
+    c->map_version = version;
+    c->on_demand = stream != NULL && stream->on_demand;
+    c->raised_until_ms = c->on_demand ? stream->scaling_paused_until_ms : 0;
+    c->percent = c->on_demand ? map_scaling_limit_percent(stream, env_wall_ms(s->lane->env))
+                              : NOMINAL_PERCENT;
+    const struct settings *set = &s->lane->settings;
+    configure_bucket(s, &c->bytes, set->shard_bytes_per_s);
+    configure_bucket(s, &c->records, set->shard_records_per_s);
+    configure_bucket(s, &c->read_calls, set->shard_read_calls_per_s);
+    configure_bucket(s, &c->position_calls, set->shard_read_calls_per_s);
+    configure_bucket(s, &c->read_payload, set->shard_read_bytes_per_s);
+}
+
+/* ---- puts ---- */
+
+static uint64_t count_limited_records(const struct put *put)
+{
+    return put->kafka_bytes != 0 ? 0 : put->header.record_count;
+}
+
+/* A put needs at most one second's tokens. Otherwise, small puts would starve a large one. */
+static uint64_t bucket_wait_ms(struct quota *bucket, uint64_t n, uint64_t now_ms)
+{
+    return n == 0 ? 0 : quota_wait_ms(bucket, min_u64(n, bucket->rate), now_ms);
+}
+
+uint64_t shard_capacity_put_wait_ms(struct shard *s, const struct put *put)
+{
+    shard_capacity_refresh(s);
+    uint64_t now_ms = env_now_ms(s->lane->env);
+    return max_u64(bucket_wait_ms(&s->capacity.bytes, batch_header_weight(&put->header), now_ms),
+                   bucket_wait_ms(&s->capacity.records, count_limited_records(put), now_ms));
+}
+
+void shard_capacity_charge_put(struct shard *s, const struct put *put)
+{
+    uint64_t now_ms = env_now_ms(s->lane->env);
+    quota_take(&s->capacity.bytes, batch_header_weight(&put->header), now_ms);
+    quota_take(&s->capacity.records, count_limited_records(put), now_ms);
+}
+
+/* ---- reads ---- */
+
+/* Returns NULL if the bytes are unlimited. A closed shard's children wait for its readers, and it
+ * has no further records by which they could exceed their share. */
+static struct quota *find_read_bucket(struct shard *s, struct quota *consumer)
+{
+    shard_capacity_refresh(s);
+    if (!shard_limited(s) || (s->capacity.on_demand && s->state.closed)) {
+        return NULL;
+    }
+    if (consumer == NULL) {
+        return &s->capacity.read_payload;
+    }
+    configure_bucket(s, consumer, s->lane->settings.push_bytes_per_s);
+    return consumer;
+}
+
+uint64_t shard_capacity_read_wait_ms(struct shard *s, struct quota *consumer)
+{
+    struct quota *bucket = find_read_bucket(s, consumer);
+    return bucket != NULL ? quota_wait_ms(bucket, 1, env_now_ms(s->lane->env)) : 0;
+}
+
+static bool is_raised_backlog(const struct shard *s, const struct shard_batches_read *read)
+{
+    uint64_t until_ms = s->capacity.raised_until_ms;
+    return until_ms != 0 && read->n > 0 && env_wall_ms(s->lane->env) >= until_ms &&
+           get_u64((const uint8_t *)read->iov[0].iov_base + POS_TIME_MS) < until_ms;
+}
+
+void shard_capacity_charge_read(struct shard *s, struct quota *consumer,
+                                const struct shard_batches *b, uint64_t offset)
+{
+    struct quota *bucket = find_read_bucket(s, consumer);
+    if (bucket == NULL) {
+        return;
+    }
+    if (!is_raised_backlog(s, b->read)) {
+        uint64_t max = consumer != NULL ? UINT64_MAX : SHARD_FETCH_BYTES_MAX;
+        quota_take(bucket, min_u64(shard_batches_weight(b, offset), max), env_now_ms(s->lane->env));
+    } else if (consumer == NULL) {
+        quota_refund(&s->capacity.read_calls, 1);
+    }
+}

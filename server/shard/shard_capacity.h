@@ -1,0 +1,48 @@
+/* shard_capacity.h: the token buckets of a shard's throughput limits.
+ *
+ * A provisioned shard has the cluster's rates, and saves one second of them. An on-demand shard
+ * saves `saved-capacity-s` seconds, and starts with all of them. While keyed Kafka writes forbid
+ * splits, its rates are its share of what the stream's maximum of shards would provide.
+ *
+ * All of this follows from the map and the settings, so a new leader needs no state. */
+#ifndef SLUICE_SHARD_CAPACITY_H
+#define SLUICE_SHARD_CAPACITY_H
+
+#include <stdbool.h>
+#include <stdint.h>
+
+#include "server/quota.h"
+
+struct put;
+struct shard;
+struct shard_batches;
+
+/* All zero before the first use, and after a change of the settings. */
+struct shard_capacity {
+    struct quota bytes, records;                           /* for puts */
+    struct quota read_calls, read_payload, position_calls; /* for reads with `shared` */
+    bool on_demand;
+    uint64_t map_version;
+    uint64_t raised_until_ms; /* the end of the last pause for keyed Kafka writes, or 0 */
+    uint32_t percent;         /* the rates in effect, relative to the settings */
+};
+
+/* Returns the time until the write limits admit the put, or 0 if they do now. A put from a Kafka
+ * front counts only by its bytes. */
+uint64_t shard_capacity_put_wait_ms(struct shard *s, const struct put *put);
+/* Charges an accepted put, even if that overdraws the limits. */
+void shard_capacity_charge_put(struct shard *s, const struct put *put);
+
+/* These take the bucket of a registered consumer, all zero at first, or NULL for shared readers. */
+
+/* Returns the time until the limit on bytes admits a read, or 0 if it does now. */
+uint64_t shard_capacity_read_wait_ms(struct shard *s, struct quota *consumer);
+/* Charges a read of the records from `offset` on. Records that arrived while the limits were raised
+ * are free afterwards, so that readers can finish their backlog. */
+void shard_capacity_charge_read(struct shard *s, struct quota *consumer,
+                                const struct shard_batches *b, uint64_t offset);
+
+/* Brings the shard's own buckets up to date. Call it before using one of them directly. */
+void shard_capacity_refresh(struct shard *s);
+
+#endif
