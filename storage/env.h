@@ -184,6 +184,7 @@ struct env_layer {
     uint64_t (*found)(const struct env_conn *c);
     void (*close)(struct env_conn *c);
     size_t (*unacked)(const struct env_conn *c); /* NULL: 0 */
+    void (*limit_input)(struct env_conn *c, int bytes); /* may be NULL */
 };
 
 typedef void (*env_write_cb)(struct env_write *w);
@@ -281,6 +282,7 @@ struct env_ops {
     size_t (*conn_unacked)(const struct env_conn *);                       /* NULL: 0 */
     /* Returns false unless the page cache has all n bytes. NULL: there is no page cache. */
     bool (*file_read_cached)(struct env *, struct env_file *, void *buf, size_t n, uint64_t pos);
+    void (*conn_limit_input)(struct env_conn *, int bytes); /* may be NULL */
 };
 
 /* Who watches the places of env_points.h. `passed` runs at each passage, on whatever thread that is. */
@@ -486,6 +488,15 @@ static inline size_t env_conn_unacked(const struct env_conn *c)
     size_t (*unacked)(const struct env_conn *) =
         c->layer != NULL ? c->layer->unacked : c->env->ops->conn_unacked;
     return unacked != NULL ? unacked(c) : 0;
+}
+/* Fixes the size of the system's receive buffer, which otherwise grows to many megabytes. */
+static inline void env_conn_limit_input(struct env_conn *c, int bytes)
+{
+    void (*limit)(struct env_conn *, int) =
+        c->layer != NULL ? c->layer->limit_input : c->env->ops->conn_limit_input;
+    if (limit != NULL) {
+        limit(c, bytes);
+    }
 }
 static inline void env_conn_peer(const struct env_conn *c, char *buf, size_t n) { (c->layer != NULL ? c->layer->peer : c->env->ops->conn_peer)(c, buf, n); } /* "host:port" */
 /* While it connects: when the addresses of its host were known; 0: they are still looked up. */

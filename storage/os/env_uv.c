@@ -332,6 +332,7 @@ static const struct env_ops ops = {
     .conn_read = env_uv_conn_read,
     .conn_unsent = env_uv_conn_unsent,
     .conn_unacked = env_uv_conn_unacked,
+    .conn_limit_input = env_uv_conn_limit_input,
     .conn_peer = env_uv_conn_peer,
     .conn_found = env_uv_conn_found,
     .conn_close = env_uv_conn_close,

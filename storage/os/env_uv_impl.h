@@ -259,6 +259,7 @@ void env_uv_conn_write(struct env_conn *conn, struct env_write *w);
 void env_uv_conn_read(struct env_conn *conn, bool on);
 size_t env_uv_conn_unsent(const struct env_conn *conn);
 size_t env_uv_conn_unacked(const struct env_conn *conn);
+void env_uv_conn_limit_input(struct env_conn *conn, int bytes);
 void env_uv_conn_peer(const struct env_conn *conn, char *buf, size_t n);
 void env_uv_conn_close(struct env_conn *conn);
 uint64_t env_uv_conn_found(const struct env_conn *conn);

@@ -258,6 +258,15 @@ size_t env_uv_conn_unacked(const struct env_conn *conn)
     return known ? (size_t)bytes : 0;
 }
 
+void env_uv_conn_limit_input(struct env_conn *conn, int bytes)
+{
+    const struct conn *c = conn->impl;
+    int fd;
+    if (c != NULL && uv_fileno((const uv_handle_t *)&c->tcp, &fd) == 0) {
+        setsockopt(fd, SOL_SOCKET, SO_RCVBUF, &bytes, sizeof bytes);
+    }
+}
+
 /* ---- receiving ------------------------------------------------------------------------------------------------------- */
 
 static void read_alloc(uv_handle_t *handle, size_t suggested, uv_buf_t *buf)
