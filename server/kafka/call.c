@@ -106,9 +106,7 @@ static bool encode_response(struct kafka_exchange *x)
         x->closes = response->error_code != 0; /* a bare token cannot report an error */
         return true;
     }
-    if (x->call.caller->kind == CALLER_USER) {
-        kafka_throttle_finish(&x->call);
-    }
+    kafka_throttle_finish(&x->call);
     struct out_buffer *splices = x->call.api->key == KAFKA_API_FETCH ? &x->splices : NULL;
     return kafka_encode_response(&x->header, x->call.response, &x->encoded, splices);
 }

@@ -24,6 +24,8 @@ enum {
     KAFKA_CONNECTION_UNSENT_MAX = 8 << 20, /* or while so many bytes of responses are unsent */
     KAFKA_CALL_MEMORY_MAX = 64 << 20,
 
+    KAFKA_WARNINGS_MAX = 32, /* of a lane in one minute (warnings.h) */
+
     KAFKA_AUTHENTICATION_MS = 10000,
     KAFKA_IDLE_MS = 600000 /* the default of Kafka's connections.max.idle.ms */
 };
@@ -52,6 +54,10 @@ struct kafka_front {
     struct kafka_slot slots[KAFKA_SLOTS];
     struct kafka_metrics metrics;
     struct log_limit log_limit;
+    struct kafka_warnings {
+        uint64_t since_ms, keys[KAFKA_WARNINGS_MAX];
+        unsigned n;
+    } warnings;
 };
 
 /* A call with the fields that handlers do not see. */
@@ -86,11 +92,18 @@ struct kafka_large_frame {
     struct fair_share *share;
 };
 
+/* A series of pauses of a connection's Produce requests. All zero before the first. */
+struct kafka_pauses {
+    uint64_t since_ms, until_ms;
+};
+
 struct kafka_throttle {
     struct env_timer timer;
     uint64_t until_ms; /* the end of the latest pause, or 0 */
+    struct kafka_pauses for_shards, for_quota;
     bool muted;
-    bool waited; /* the next request has been muted before */
+    bool waited;        /* the next request has been muted before */
+    bool input_limited; /* the socket's receive buffer has been reduced */
 };
 
 struct kafka_connection {
@@ -195,9 +208,10 @@ void kafka_controls_cancel(struct kafka_exchange *x);
 /* Frees the call's controller requests without their callbacks. */
 void kafka_controls_drop(struct kafka_exchange *x);
 
-/* ---- throttle.c: for connections of users ---- */
+/* ---- throttle.c ---- */
 
-/* Returns true if the next request has to wait for a quota. The connection is woken afterward. */
+/* Returns true if the next request has to wait for a quota or for a shard's limit. The connection
+ * is woken afterward. */
 bool kafka_throttle_mutes(struct kafka_connection *c, int api_key, size_t len);
 /* Charges a decoded request. Sets throttle_time_ms if a Fetch must get an empty response. */
 void kafka_throttle_start(struct kafka_exchange *x);
@@ -205,6 +219,11 @@ void kafka_throttle_start(struct kafka_exchange *x);
 void kafka_throttle_finish(struct kafka_call *call);
 /* Returns true if a quota has delayed the connection in the last seconds. */
 bool kafka_throttle_is_recent(const struct kafka_connection *c);
+/* Pauses the call's connection after a batch of `bytes` to a shard with this debt (PutReply).
+ * Returns true if the connection has been slowed down for long enough to warn of it. */
+bool kafka_throttle_pause(struct kafka_call *call, uint64_t debt_ms, uint64_t bytes);
+/* Returns true if a shard's limit has slowed the connection down in the last seconds. */
+bool kafka_throttle_is_pacing(const struct kafka_connection *c);
 
 /* ---- authentication.c ---- */
 

@@ -168,8 +168,7 @@ bool kafka_input_process(struct kafka_connection *c)
         if (!is_complete && !is_large) {
             return false;
         }
-        if (c->caller.kind == CALLER_USER && has_key &&
-            kafka_throttle_mutes(c, be16toh(get_u16(next + KAFKA_LENGTH_SIZE)), len)) {
+        if (has_key && kafka_throttle_mutes(c, be16toh(get_u16(next + KAFKA_LENGTH_SIZE)), len)) {
             stop_waiting(c);
             return is_complete;
         }

@@ -1,11 +1,98 @@
-/* Byte quotas (server/lane/traffic.h) by throttle_time_ms and muting, as in KIP-219.
+/* Byte quotas (server/lane/traffic.h) and the shards' write limits, by throttle_time_ms and muting,
+ * as in KIP-219.
  *
  * Only Produce and Fetch wait, in the socket, before they have any memory. A Fetch waits at most
  * once and then gets an empty response, so that it never holds up a heartbeat for long. */
 #include "server/kafka/connection.h"
+#include "server/kafka/warnings.h"
 #include "server/lane/traffic.h"
 
-enum { FETCH_MUTE_MAX_MS = 1000, PRODUCE_PAUSE_MAX_MS = 30000, RECENTLY_MS = 5000 };
+enum {
+    FETCH_MUTE_MAX_MS = 1000,
+    PRODUCE_PAUSE_MAX_MS = 30000,
+    RECENTLY_MS = 5000,
+    LASTING_MS = 10000,
+    SHARD_PAUSE_MAX_MS = 20000, /* below the request timeout of Java's client */
+    FULL_PAUSES_PER_S = 4,  /* a batch of this part of a shard's rate waits for the whole debt */
+    SHARED_DEBT_MS = 10000, /* any batch waits for the debt above this */
+    PACED_HELD_MAX = 256 << 10,
+    PACED_INPUT_BYTES = 100 << 10 /* the default of Kafka's socket.receive.buffer.bytes */
+};
+
+/* ---- pauses of producers ---- */
+
+static bool is_recent(uint64_t until_ms, uint64_t now)
+{
+    return until_ms != 0 && now < until_ms + RECENTLY_MS;
+}
+
+/* Adds a pause to the series, or starts a new series. Returns true if it has lasted. */
+static bool extend_pauses(struct kafka_pauses *p, uint64_t now, uint64_t until_ms)
+{
+    if (!is_recent(p->until_ms, now)) {
+        p->since_ms = now;
+    }
+    p->until_ms = max_u64(p->until_ms, until_ms);
+    return p->until_ms - p->since_ms >= LASTING_MS;
+}
+
+/* A small batch waits for only a part of the debt. Producers thus share a shard by bytes rather than
+ * by requests, and a light one is hardly delayed. The debt grows until the pauses add up. */
+bool kafka_throttle_pause(struct kafka_call *call, uint64_t debt_ms, uint64_t bytes)
+{
+    struct kafka_pauses *p = &call->connection->throttle.for_shards;
+    const uint64_t now = env_now_ms(call->lane->env);
+    const uint64_t full_bytes = call->lane->settings.shard_bytes_per_s / FULL_PAUSES_PER_S + 1;
+    const uint64_t part_ms =
+        max_u64(debt_ms * bytes / full_bytes, debt_ms - min_u64(debt_ms, SHARED_DEBT_MS));
+    const uint64_t latest_ms = now + min_u64(debt_ms, SHARD_PAUSE_MAX_MS);
+    return extend_pauses(p, now, min_u64(max_u64(p->until_ms, now) + part_ms, latest_ms));
+}
+
+bool kafka_throttle_is_pacing(const struct kafka_connection *c)
+{
+    return is_recent(c->throttle.for_shards.until_ms, env_now_ms(c->conn.env));
+}
+
+static uint64_t shard_pause_ms(const struct kafka_connection *c)
+{
+    const uint64_t until_ms = c->throttle.for_shards.until_ms;
+    return until_ms - min_u64(until_ms, env_now_ms(c->conn.env));
+}
+
+static void note_quota_pause(struct kafka_connection *c, uint64_t pause_ms)
+{
+    const uint64_t now = env_now_ms(c->conn.env);
+    if (pause_ms > 0 && extend_pauses(&c->throttle.for_quota, now, now + pause_ms)) {
+        kafka_warn_user_throttled(c);
+    }
+}
+
+/* Returns how long the next Produce request has to wait. */
+static uint64_t delay_produce(struct kafka_connection *c, size_t len)
+{
+    uint64_t delay_ms = shard_pause_ms(c);
+    if (delay_ms == 0) {
+        delay_ms =
+            traffic_delay_ms(traffic_of(c->front->lane, &c->caller), QUOTA_BYTES_IN, len, NULL);
+        note_quota_pause(c, delay_ms);
+    }
+    /* librdkafka ignores throttle_time_ms and fills the socket. If a request waits there for a
+     * minute, the client sends it again. */
+    if (delay_ms > 0 && !c->throttle.input_limited) {
+        env_conn_limit_input(&c->conn, PACED_INPUT_BYTES);
+        c->throttle.input_limited = true;
+    }
+    return delay_ms;
+}
+
+/* ---- requests and responses ---- */
+
+static uint64_t delay_fetch(struct kafka_connection *c)
+{
+    struct traffic_user *user = traffic_of(c->front->lane, &c->caller);
+    return min_u64(traffic_delay_ms(user, QUOTA_BYTES_OUT, 0, NULL), FETCH_MUTE_MAX_MS);
+}
 
 static void on_mute_ended(struct env_timer *timer)
 {
@@ -21,10 +108,11 @@ bool kafka_throttle_mutes(struct kafka_connection *c, int api_key, size_t len)
     if (t->muted || (is_fetch ? t->waited : api_key != KAFKA_API_PRODUCE)) {
         return t->muted;
     }
-    struct traffic_user *user = traffic_of(c->front->lane, &c->caller);
-    const uint64_t delay_ms =
-        is_fetch ? min_u64(traffic_delay_ms(user, QUOTA_BYTES_OUT, 0, NULL), FETCH_MUTE_MAX_MS)
-                 : traffic_delay_ms(user, QUOTA_BYTES_IN, len, NULL);
+    /* Otherwise, all the requests that waited in a pause would start before the next one begins. */
+    if (!is_fetch && c->held >= PACED_HELD_MAX && kafka_throttle_is_pacing(c)) {
+        return true;
+    }
+    const uint64_t delay_ms = is_fetch ? delay_fetch(c) : delay_produce(c, len);
     if (delay_ms == 0) {
         return false;
     }
@@ -77,17 +165,19 @@ static void finish_fetch(struct kafka_call *call)
 static void finish_produce(struct kafka_call *call)
 {
     struct kafka_produce_response *response = call->response;
-    const struct kafka_throttle *t = &call->connection->throttle;
+    struct kafka_connection *c = call->connection;
+    const struct kafka_throttle *t = &c->throttle;
     const uint64_t now = env_now_ms(call->lane->env);
-    const uint64_t pause_ms =
-        max_u64(traffic_debt_ms(traffic_of(call->lane, call->caller), QUOTA_BYTES_IN),
-                t->muted && t->until_ms > now ? t->until_ms - now : 0);
+    const uint64_t quota_ms = traffic_debt_ms(traffic_of(call->lane, call->caller), QUOTA_BYTES_IN);
+    const uint64_t mute_ms = t->muted && t->until_ms > now ? t->until_ms - now : 0;
+    const uint64_t pause_ms = max_u64(max_u64(quota_ms, mute_ms), shard_pause_ms(c));
+    note_quota_pause(c, quota_ms);
     response->throttle_time_ms = (int32_t)min_u64(pause_ms, PRODUCE_PAUSE_MAX_MS);
 }
 
 void kafka_throttle_finish(struct kafka_call *call)
 {
-    if (call->api->key == KAFKA_API_FETCH) {
+    if (call->api->key == KAFKA_API_FETCH && call->caller->kind == CALLER_USER) {
         finish_fetch(call);
     } else if (call->api->key == KAFKA_API_PRODUCE) {
         finish_produce(call);
@@ -96,6 +186,5 @@ void kafka_throttle_finish(struct kafka_call *call)
 
 bool kafka_throttle_is_recent(const struct kafka_connection *c)
 {
-    const uint64_t until_ms = c->throttle.until_ms;
-    return until_ms != 0 && env_now_ms(c->conn.env) < until_ms + RECENTLY_MS;
+    return is_recent(c->throttle.until_ms, env_now_ms(c->conn.env));
 }

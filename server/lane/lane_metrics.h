@@ -44,7 +44,7 @@
     X(put_over_quota_total, "put_over_quota_total", "counter", \
       "Batches refused because a storage quota was reached.") \
     X(put_throttled_total, "put_throttled_total", "counter", \
-      "Batches rejected by a shard's write limit.") \
+      "Batches rejected by a shard's write limit, or Kafka's batches delayed by it.") \
     X(paced_replies_total, "paced_replies_total", "counter", \
       "Replies to heavy readers and writers that were held because another user's puts were " \
       "delayed.") \

@@ -6,7 +6,10 @@
 #include "server/shard/shard.h"
 #include "server/state/map_scaling.h"
 
-enum { NOMINAL_PERCENT = 100 };
+enum {
+    NOMINAL_PERCENT = 100,
+    DEBT_MAX_MS = 30000 /* limits what others pay for producers that reconnect to escape pauses */
+};
 
 static void configure_bucket(const struct shard *s, struct quota *bucket, uint64_t nominal_rate)
 {
@@ -56,16 +59,46 @@ static uint64_t bucket_wait_ms(struct quota *bucket, uint64_t n, uint64_t now_ms
 uint64_t shard_capacity_put_wait_ms(struct shard *s, const struct put *put)
 {
     shard_capacity_refresh(s);
-    uint64_t now_ms = env_now_ms(s->lane->env);
-    return max_u64(bucket_wait_ms(&s->capacity.bytes, batch_header_weight(&put->header), now_ms),
-                   bucket_wait_ms(&s->capacity.records, count_limited_records(put), now_ms));
+    struct shard_capacity *c = &s->capacity;
+    uint64_t now_ms = env_now_ms(s->lane->env), bytes = batch_header_weight(&put->header);
+    uint64_t wait_ms = bucket_wait_ms(&c->bytes, bytes, now_ms);
+    if (c->overdrawn && put->kafka_bytes == 0) {
+        quota_resize(&c->reserve, (c->bytes.rate + 1) / 2, (c->bytes.rate + 1) / 2, now_ms);
+        wait_ms = min_u64(wait_ms, bucket_wait_ms(&c->reserve, bytes, now_ms));
+    }
+    return max_u64(wait_ms, bucket_wait_ms(&c->records, count_limited_records(put), now_ms));
+}
+
+uint32_t shard_capacity_debt_ms(struct shard *s)
+{
+    uint64_t debt_ms = quota_wait_ms(&s->capacity.bytes, 0, env_now_ms(s->lane->env));
+    return (uint32_t)min_u64(debt_ms, DEBT_MAX_MS);
+}
+
+static void charge_kafka_bytes(struct shard_capacity *c, uint64_t bytes, uint64_t now_ms)
+{
+    quota_take(&c->bytes, bytes, now_ms);
+    uint64_t debt_ms = quota_wait_ms(&c->bytes, 0, now_ms);
+    c->overdrawn |= debt_ms > 0;
+    if (debt_ms > DEBT_MAX_MS) {
+        quota_refund(&c->bytes, (debt_ms - DEBT_MAX_MS) * c->bytes.rate / 1000);
+    }
 }
 
 void shard_capacity_charge_put(struct shard *s, const struct put *put)
 {
-    uint64_t now_ms = env_now_ms(s->lane->env);
-    quota_take(&s->capacity.bytes, batch_header_weight(&put->header), now_ms);
-    quota_take(&s->capacity.records, count_limited_records(put), now_ms);
+    struct shard_capacity *c = &s->capacity;
+    uint64_t now_ms = env_now_ms(s->lane->env), bytes = batch_header_weight(&put->header);
+    if (put->kafka_bytes != 0) {
+        charge_kafka_bytes(c, bytes, now_ms);
+        return;
+    }
+    c->overdrawn = c->overdrawn && bucket_wait_ms(&c->bytes, bytes, now_ms) > 0;
+    if (c->overdrawn) {
+        quota_take(&c->reserve, bytes, now_ms);
+    }
+    quota_take(&c->bytes, bytes, now_ms);
+    quota_take(&c->records, put->header.record_count, now_ms);
 }
 
 /* ---- reads ---- */

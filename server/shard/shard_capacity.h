@@ -4,6 +4,9 @@
  * saves `saved-capacity-s` seconds, and starts with all of them. While keyed Kafka writes forbid
  * splits, its rates are its share of what the stream's maximum of shards would provide.
  *
+ * Kafka's puts are never refused, because a retry could reorder them. They overdraw the limit on
+ * bytes, and their front slows the producer down. Meanwhile, other puts keep half of the rate.
+ *
  * All of this follows from the map and the settings, so a new leader needs no state. */
 #ifndef SLUICE_SHARD_CAPACITY_H
 #define SLUICE_SHARD_CAPACITY_H
@@ -21,6 +24,8 @@ struct shard_batches;
 struct shard_capacity {
     struct quota bytes, records;                           /* for puts */
     struct quota read_calls, read_payload, position_calls; /* for reads with `shared` */
+    struct quota reserve; /* the bytes that other puts may use while `overdrawn` */
+    bool overdrawn;       /* a Kafka put has overdrawn `bytes`, which has admitted no other since */
     bool on_demand;
     uint64_t map_version;
     uint64_t raised_until_ms; /* the end of the last pause for keyed Kafka writes, or 0 */
@@ -32,6 +37,8 @@ struct shard_capacity {
 uint64_t shard_capacity_put_wait_ms(struct shard *s, const struct put *put);
 /* Charges an accepted put, even if that overdraws the limits. */
 void shard_capacity_charge_put(struct shard *s, const struct put *put);
+/* Returns the time until the limit on bytes has made up for the puts that overdrew it. */
+uint32_t shard_capacity_debt_ms(struct shard *s);
 
 /* These take the bucket of a registered consumer, all zero at first, or NULL for shared readers. */
 

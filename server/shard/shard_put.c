@@ -47,6 +47,9 @@ static void answer_numbers(struct shard *s, struct request *r, const struct dedu
     bool may_connect = r->u.put.invited && s->lane->number < s->lane->node->n_serving;
     reply.lane = r->home == s->lane || may_connect ? s->lane->number + 1 : 0;
     reply.crowded = s->lane->rest_percent < LANE_CROWDED_PERCENT;
+    if (r->u.put.kafka_bytes != 0 && shard_limited(s)) {
+        reply.debt_ms = shard_capacity_debt_ms(s);
+    }
     request_answer(r, FRAME_PUT_REPLY, &reply);
 }
 
@@ -354,6 +357,13 @@ static void add_heat(struct shard *s, const struct put *put)
     }
 }
 
+static void count_throttled(struct shard *s, const struct put *put)
+{
+    s->lane->metrics.put_throttled_total++;
+    shard_refused(s, METER_WRITE_EXCEEDED, put->header.record_count);
+    heat_refuse(heat_of(s), &put->header);
+}
+
 bool shard_load(const struct shard *s, struct heat_rates *out)
 {
     uint64_t now_ms = env_now_ms(s->lane->env);
@@ -433,12 +443,10 @@ static bool step_put(struct shard *s, struct request *r)
     if (!shard_clocks_heard(s) || lane_clock_ahead(s->lane)) {
         return false; /* perhaps all clocks are; it would get a time of before, and be trimmed at once if that is long ago */
     }
-    if (shard_limited(s)) {
-        uint64_t wait = shard_capacity_put_wait_ms(s, put);
+    uint64_t wait = shard_limited(s) ? shard_capacity_put_wait_ms(s, put) : 0;
+    if (shard_limited(s) && put->kafka_bytes == 0) {
         if (wait > 0) {
-            s->lane->metrics.put_throttled_total++;
-            shard_refused(s, METER_WRITE_EXCEEDED, put->header.record_count);
-            heat_refuse(heat_of(s), &put->header);
+            count_throttled(s, put);
             s->pipeline_paused_until_ms = now_ms + SHARD_PIPELINE_PAUSE_MS;
             request_error(r, SLUICE_E_THROTTLED, NULL, 0, (uint32_t)min_u64(wait, 60000));
             return true;
@@ -496,6 +504,10 @@ static bool step_put(struct shard *s, struct request *r)
     s->highest_in_flight = put->header.highest_ms;
     if (shard_limited(s)) {
         shard_capacity_charge_put(s, put);
+    }
+    if (wait > 0) { /* a Kafka put counts like one that was refused once, and then accepted */
+        count_throttled(s, put);
+        add_heat(s, put);
     }
     if (key_of(put, &put->pending.key)) {
         dedupe_in_flight_add(s->in_flight, s->state.dedupe, &put->pending);

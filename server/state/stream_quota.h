@@ -12,6 +12,7 @@
 
 /* Begins the message of a refused put. Its code is NO_SPACE, for which all producers wait. */
 #define STORAGE_QUOTA_ERROR "the storage quota"
+#define SHARD_QUOTA_ERROR "the shard quota" /* begins the message of a refused shard */
 
 void stream_flags_encode(bool on_demand, enum storage_excess excess, const char *creator,
                          struct out_buffer *out);

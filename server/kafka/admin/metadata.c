@@ -5,6 +5,7 @@
 #include "server/kafka/connection.h"
 #include "server/kafka/groups/requests.h"
 #include "server/kafka/handlers.h"
+#include "server/kafka/warnings.h"
 #include "server/lane/leader_hints.h"
 #include "server/state/map_partitions.h"
 #include "server/state/replica_count.h"
@@ -246,6 +247,8 @@ static void note_creation(const struct admin_item *item)
     struct kafka_topic *topic = item->state;
     if (item->error == KAFKA_E_INVALID_TOPIC_EXCEPTION) {
         topic->error = item->error;
+    } else if (item->error == KAFKA_E_POLICY_VIOLATION) {
+        kafka_warn_if_quota(item->call->connection, topic->name, item->message);
     } else if ((item->error == 0 && !item->call->connection->deleted_topic) ||
                item->error == KAFKA_E_TOPIC_ALREADY_EXISTS ||
                item->error == KAFKA_E_REQUEST_TIMED_OUT) {

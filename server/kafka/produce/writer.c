@@ -12,6 +12,7 @@
 #include "server/kafka/produce/producers.h"
 #include "server/kafka/produce/target.h"
 #include "server/kafka/shard_error.h"
+#include "server/kafka/warnings.h"
 #include "server/shard/shard.h"
 #include "server/state/map_partitions.h"
 #include "server/state/stream_quota.h"
@@ -26,8 +27,6 @@ enum {
     RETRY_MIN_MS = 5,
     RETRY_DEFAULT_MS = 25,
     RETRY_MAX_MS = 1000,
-    RETRY_SLOTS = 64,
-    RETRY_BYTES_PER_MS = 8 << 10, /* for one throttled shard, because each retry is converted */
     FORWARDS_BEFORE_REDIRECT = 200,
     ABORTABLE_FROM_VERSION = 11,
     IMPLICIT_JOIN_FROM_VERSION = 12
@@ -43,9 +42,6 @@ struct kafka_writers {
     struct kafka_producers producers;
     struct kafka_budget budget;
     uint8_t *buffer; /* KAFKA_LANE_BUFFER_SIZE bytes */
-    struct retry_slot {
-        uint64_t group, free_ms;
-    } retries[RETRY_SLOTS];
 };
 
 struct kafka_writer {
@@ -57,7 +53,7 @@ struct kafka_writer {
     size_t in_flight_bytes;
     bool draining;            /* a started write has failed */
     bool paused;              /* until retry_timer runs, or a large batch is converted */
-    uint64_t single_until_ms; /* after throttling, only one write is in flight */
+    uint64_t single_until_ms; /* after THROTTLED, only one write is in flight */
     struct env_timer retry_timer;
     struct gate_waiter waiter;
 };
@@ -171,6 +167,17 @@ static int16_t translate_failure(const struct kafka_write *write,
     return kafka_shard_error(r->code, r->unknown);
 }
 
+static void slow_producer(const struct kafka_write *write, uint32_t debt_ms)
+{
+    struct kafka_call *call = write->call;
+    if (debt_ms > 0 && kafka_throttle_pause(call, debt_ms, write->attempt.bytes)) {
+        const struct map_stream *s = cluster_map_stream_by_id(call->lane->map, write->stream_id);
+        if (s != NULL) {
+            kafka_warn_stream_throttled(call->connection, s);
+        }
+    }
+}
+
 static void record_failure(struct kafka_write *write, const struct front_shard_result *r)
 {
     struct kafka_attempt *a = &write->attempt;
@@ -188,6 +195,10 @@ static void record_failure(struct kafka_write *write, const struct front_shard_r
     write->refusal = (struct kafka_refusal){.error = error, .message = message};
     if (r->code == SLUICE_E_TIMESTAMP) {
         name_future_records(write);
+    } else if (r->code == SLUICE_E_THROTTLED) {
+        slow_producer(write, r->retry_after_ms);
+    } else if (r->code == SLUICE_E_NO_SPACE) {
+        kafka_warn_if_quota(write->call->connection, write->topic, r->error);
     }
     write->writer->draining = true;
 }
@@ -229,6 +240,7 @@ static void put_replied(const struct front_shard_result *r, void *user)
         write->response->base_offset = (int64_t)(a->base + reply->first_offset);
         write->response->log_start_offset = (int64_t)a->start_offset;
         write->response->log_append_time_ms = a->log_append_time ? (int64_t)reply->time_ms : -1;
+        slow_producer(write, reply->debt_ms);
     }
     front_shard_call_free(r->call);
     writer_step(w);
@@ -381,10 +393,12 @@ static const char *explain_missing_shard(const struct kafka_write *write)
     const struct map_stream *s = cluster_map_stream_by_id(map, write->stream_id);
     const struct map_partition *p = s != NULL ? map_partition(s, write->response->index) : NULL;
     char err[ERR_MAX];
-    return p != NULL && map_partition_is_idle(p) && !p->wanted &&
-                   !shard_quota_fits(map, s->account, s->creator, 1, err)
-               ? "the partition needs a new shard, but the shard quota is reached"
-               : "the partition has no open shard yet";
+    if (p == NULL || !map_partition_is_idle(p) || p->wanted ||
+        shard_quota_fits(map, s->account, s->creator, 1, err)) {
+        return "the partition has no open shard yet";
+    }
+    kafka_warn_if_quota(write->call->connection, write->topic, err);
+    return "the partition needs a new shard, but the shard quota is reached";
 }
 
 /* Returns true if the write may be sent while earlier ones are in flight. */
@@ -417,7 +431,7 @@ static bool should_announce_growth(const struct kafka_write *write, struct kafka
                                    const struct map_stream *s)
 {
     bool announce = producer->partitions != 0 && producer->partitions < s->n_partitions &&
-                    s->on_demand && write->writer->single_until_ms != 0 &&
+                    s->on_demand && kafka_throttle_is_pacing(write->call->connection) &&
                     write->batch.producer_id >= 0 && write->wants_response;
     if (announce || producer->partitions == 0) {
         producer->partitions = s->n_partitions;
@@ -530,32 +544,15 @@ static void retry_due(struct env_timer *t)
     writer_step(w);
 }
 
-/* A throttled shard names the same time to all its producers. Returns a delay that spreads them. */
-static uint64_t reserve_retry_ms(struct kafka_writers *all, const struct kafka_write *write)
-{
-    const struct kafka_attempt *a = &write->attempt;
-    struct retry_slot *slot = &all->retries[a->group % RETRY_SLOTS];
-    uint64_t now = now_ms(write), delay = retry_delay_ms(a), due = now + delay;
-    if (slot->group == a->group && slot->free_ms > due + RETRY_MAX_MS) {
-        due += env_random_below(all->lane->env, RETRY_MAX_MS);
-    } else {
-        due = slot->group == a->group ? max_u64(due, slot->free_ms) : due;
-        *slot = (struct retry_slot){a->group, due + min_u64(a->bytes / RETRY_BYTES_PER_MS, delay)};
-    }
-    return min_u64(due, send_deadline_ms(write) - 1) - now;
-}
-
 /* Makes all started writes start again after a delay. Returns false if memory is short. */
 static bool schedule_retry(struct kafka_writer *w, struct kafka_write *first)
 {
     if (env_timer_init(w->all->lane->env, &w->retry_timer, retry_due) != 0) {
         return false;
     }
-    bool throttled = first->attempt.code == SLUICE_E_THROTTLED;
-    env_timer_start_ms(&w->retry_timer, throttled ? reserve_retry_ms(w->all, first)
-                                                  : retry_delay_ms(&first->attempt));
+    env_timer_start_ms(&w->retry_timer, retry_delay_ms(&first->attempt));
     w->paused = true;
-    if (throttled) {
+    if (first->attempt.code == SLUICE_E_THROTTLED) {
         w->single_until_ms = now_ms(first) + SHARD_PIPELINE_PAUSE_MS;
     }
     producer_of(first)->confirmed_group = 0;

@@ -252,7 +252,8 @@ static void kafka_with_limits(struct settings *s, unsigned node)
 {
     kafka_on(s, node);
     snprintf(s->limits, sizeof s->limits, "kinesis");
-    s->shard_records_per_s = 50;
+    s->shard_bytes_per_s = 250; /* 50 records of without_keys() */
+    s->saved_capacity_s = 0;
 }
 
 /* The load would follow the lower child of every split. */
@@ -264,7 +265,8 @@ STORY(an_overloaded_partition_is_not_split)
     for (uint64_t end = now_ms(w) + 60000; now_ms(w) < end;) {
         produce(c, without_keys(10));
     }
-    CHECK(current_stream(w)->n_open == 4);
+    const struct kafka_produce_response *r = kafka_await(c, c->n_sent, 0);
+    CHECK(r->throttle_time_ms > 0 && current_stream(w)->n_open == 4);
 }
 
 STORY(a_throttled_idempotent_producer_learns_of_new_partitions)

@@ -5,10 +5,12 @@
 
 enum { RECORDS_PER_S = 1000, PRODUCERS_KEPT = 16, PIPELINE = 5 };
 
+/* At this feature level a shard refuses Kafka's batches, as the leaders of earlier releases do. */
 static void with_limits(struct settings *s, unsigned node)
 {
     kafka_on(s, node);
     snprintf(s->limits, sizeof s->limits, "kinesis");
+    s->test_features = BATCH_CODECS_FEATURE_LEVEL - 1;
     s->shard_records_per_s = RECORDS_PER_S;
     s->producers_per_shard = PRODUCERS_KEPT;
 }

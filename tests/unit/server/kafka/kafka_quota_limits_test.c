@@ -59,6 +59,18 @@ static int try_reshard(struct world *w, Sluice__StreamReshard__Kind kind, uint32
     return code;
 }
 
+static unsigned count_warnings(struct world *w, unsigned node, const char *topic)
+{
+    char line[80];
+    snprintf(line, sizeof line, "Kafka clients are refused by a quota stream=%s ", topic);
+    unsigned n = 0;
+    const char *p = log_history_copy(&w->nodes[node].node->log_history);
+    while ((p = strstr(p + 1, line)) != NULL) {
+        n++;
+    }
+    return n;
+}
+
 STORY(concurrent_creations_cannot_exceed_a_quota)
 {
     kafka_world_open(w, 3);
@@ -87,6 +99,7 @@ STORY(every_request_for_shards_is_limited)
     CHECK(try_reshard(w, RESHARD(SPLIT), 0) == SLUICE_E_LIMIT);
     CHECK(create_topic(c, "t", 1) == REFUSED && grow_topic(c, 4) == REFUSED);
     CHECK(topic_metadata(c, "t", NULL, true)->error_code != 0 && find_stream(w, "t") == NULL);
+    CHECK(count_warnings(w, c->node, "t") == 1 && count_warnings(w, c->node, "s") == 0);
 
     limit_account(w, QUOTA_SHARDS, 1);
     CHECK(try_creation(dial(w, 0), "@application", 1) == 0);
@@ -101,6 +114,7 @@ STORY(every_request_for_shards_is_limited)
         refused += p->error_code != 0;
     }
     CHECK(refused == 1 && find_stream(w, "s")->n_open == 2);
+    CHECK(count_warnings(w, c->node, "s") == 1);
     CHECK(delete_topic(c, "s", NULL) == 0 && create_topic(c, "t", 1) == 0);
 }
 
@@ -159,6 +173,7 @@ STORY(a_full_account_keeps_its_records_through_failovers)
     run_ms(w, 5000);
     const struct kafka_produce_response_partition *p = produce(c, next);
     CHECK(p->error_code == FULL && strstr(p->error_message, "storage quota of account") != NULL);
+    CHECK(produce(c, next)->error_code == FULL && count_warnings(w, c->node, "s") == 1);
     CHECK(produce(c, stored)->base_offset == 0);
     for (unsigned node = 0; node < 3; node++) {
         node_down(w, node, SIM_CRASH_KILL);

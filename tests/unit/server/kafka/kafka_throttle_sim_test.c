@@ -138,6 +138,7 @@ STORY(lanes_and_protocols_share_one_quota)
     CHECK(row->bytes_in_per_s > RATE * 8 / 10 && row->bytes_in_per_s < RATE * 12 / 10);
     CHECK(row->throttled && row->throttled_ms > 15000 && row->throttled_ms < 23000);
     CHECK(row_of(m, "bob")->throttled_ms == 0);
+    CHECK(strstr(log_history_copy(&w->nodes[0].node->log_history), "throttled by a quota") != NULL);
 }
 
 STORY(a_large_batch_passes_and_is_repaid_by_the_account)

@@ -1,0 +1,17 @@
+/* Logs why producers are slow or refused, because Kafka's clients report only timeouts. A lane logs
+ * each warning at most once a minute. */
+#ifndef SLUICE_KAFKA_WARNINGS_H
+#define SLUICE_KAFKA_WARNINGS_H
+
+struct kafka_connection;
+struct map_stream;
+
+/* Warns of lasting throttling by the limits of the stream's shards. */
+void kafka_warn_stream_throttled(struct kafka_connection *c, const struct map_stream *s);
+/* Warns of lasting throttling by a quota of the connection's user or account. */
+void kafka_warn_user_throttled(struct kafka_connection *c);
+/* Warns that a topic cannot be written to or created, if `reason` is a quota on shards or on stored
+ * bytes. Does nothing for any other reason, or for NULL. */
+void kafka_warn_if_quota(struct kafka_connection *c, const char *topic, const char *reason);
+
+#endif
