@@ -13,8 +13,8 @@ enum {
     RECENTLY_MS = 5000,
     LASTING_MS = 10000,
     SHARD_PAUSE_MAX_MS = 20000, /* below the request timeout of Java's client */
-    FULL_PAUSES_PER_S = 4,  /* a batch of this part of a shard's rate waits for the whole debt */
-    SHARED_DEBT_MS = 10000, /* any batch waits for the debt above this */
+    FULL_PAUSES_PER_S = 4,      /* a batch of this part of the rate waits for the whole debt */
+    SHARED_DEBT_MS = 10000,     /* any batch waits for the debt above this */
     PACED_HELD_MAX = 256 << 10,
     PACED_INPUT_BYTES = 100 << 10 /* the default of Kafka's socket.receive.buffer.bytes */
 };
@@ -36,8 +36,8 @@ static bool extend_pauses(struct kafka_pauses *p, uint64_t now, uint64_t until_m
     return p->until_ms - p->since_ms >= LASTING_MS;
 }
 
-/* A small batch waits for only a part of the debt. Producers thus share a shard by bytes rather than
- * by requests, and a light one is hardly delayed. The debt grows until the pauses add up. */
+/* A small batch waits for only a part of the debt, so producers share a shard by bytes, and a light
+ * one is hardly delayed. The debt grows until the pauses keep them all within the limit. */
 bool kafka_throttle_pause(struct kafka_call *call, uint64_t debt_ms, uint64_t bytes)
 {
     struct kafka_pauses *p = &call->connection->throttle.for_shards;

@@ -3,11 +3,13 @@
 
 #include "proto/base.h"
 #include "proto/batch_layout.h"
+#include "server/shard/heat.h"
 #include "server/shard/shard.h"
 #include "server/state/map_scaling.h"
 
 enum {
     NOMINAL_PERCENT = 100,
+    RETRY_AFTER_MAX_MS = 60000,
     DEBT_MAX_MS = 30000 /* limits what others pay for producers that reconnect to escape pauses */
 };
 
@@ -67,6 +69,32 @@ uint64_t shard_capacity_put_wait_ms(struct shard *s, const struct put *put)
         wait_ms = min_u64(wait_ms, bucket_wait_ms(&c->reserve, bytes, now_ms));
     }
     return max_u64(wait_ms, bucket_wait_ms(&c->records, count_limited_records(put), now_ms));
+}
+
+void shard_capacity_count_throttled(struct shard *s, const struct put *put)
+{
+    s->lane->metrics.put_throttled_total++;
+    shard_refused(s, METER_WRITE_EXCEEDED, put->header.record_count);
+    if (s->heat != NULL) {
+        heat_refuse(s->heat, &put->header);
+    }
+}
+
+bool shard_capacity_refuses_put(struct shard *s, struct request *r, uint64_t wait_ms)
+{
+    const struct put *put = &r->u.put;
+    if (put->kafka_bytes != 0) {
+        return false;
+    }
+    uint64_t now_ms = env_now_ms(s->lane->env);
+    if (wait_ms > 0) {
+        shard_capacity_count_throttled(s, put);
+        s->pipeline_paused_until_ms = now_ms + SHARD_PIPELINE_PAUSE_MS;
+    } else if (!put->pipelined || now_ms >= s->pipeline_paused_until_ms) {
+        return false; /* it does not follow a throttled put */
+    }
+    request_error(r, SLUICE_E_THROTTLED, NULL, 0, (uint32_t)min_u64(wait_ms, RETRY_AFTER_MAX_MS));
+    return true;
 }
 
 uint32_t shard_capacity_debt_ms(struct shard *s)

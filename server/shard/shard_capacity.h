@@ -17,6 +17,7 @@
 #include "server/quota.h"
 
 struct put;
+struct request;
 struct shard;
 struct shard_batches;
 
@@ -35,6 +36,10 @@ struct shard_capacity {
 /* Returns the time until the write limits admit the put, or 0 if they do now. A put from a Kafka
  * front counts only by its bytes. */
 uint64_t shard_capacity_put_wait_ms(struct shard *s, const struct put *put);
+/* Replies THROTTLED and returns true if a put with that time to wait must not be stored now. */
+bool shard_capacity_refuses_put(struct shard *s, struct request *r, uint64_t wait_ms);
+/* Counts a put, which the heat already includes, as throttled. */
+void shard_capacity_count_throttled(struct shard *s, const struct put *put);
 /* Charges an accepted put, even if that overdraws the limits. */
 void shard_capacity_charge_put(struct shard *s, const struct put *put);
 /* Returns the time until the limit on bytes has made up for the puts that overdrew it. */

@@ -357,13 +357,6 @@ static void add_heat(struct shard *s, const struct put *put)
     }
 }
 
-static void count_throttled(struct shard *s, const struct put *put)
-{
-    s->lane->metrics.put_throttled_total++;
-    shard_refused(s, METER_WRITE_EXCEEDED, put->header.record_count);
-    heat_refuse(heat_of(s), &put->header);
-}
-
 bool shard_load(const struct shard *s, struct heat_rates *out)
 {
     uint64_t now_ms = env_now_ms(s->lane->env);
@@ -390,7 +383,6 @@ static bool has_log_memory(struct shard *s, const struct caller *user)
 static bool step_put(struct shard *s, struct request *r)
 {
     struct put *put = &r->u.put;
-    uint64_t now_ms = env_now_ms(s->lane->env);
     uint64_t time_ms = shard_time(s);
     if (s->state.closed) {
         answer_closed(s, r);
@@ -444,17 +436,8 @@ static bool step_put(struct shard *s, struct request *r)
         return false; /* perhaps all clocks are; it would get a time of before, and be trimmed at once if that is long ago */
     }
     uint64_t wait = shard_limited(s) ? shard_capacity_put_wait_ms(s, put) : 0;
-    if (shard_limited(s) && put->kafka_bytes == 0) {
-        if (wait > 0) {
-            count_throttled(s, put);
-            s->pipeline_paused_until_ms = now_ms + SHARD_PIPELINE_PAUSE_MS;
-            request_error(r, SLUICE_E_THROTTLED, NULL, 0, (uint32_t)min_u64(wait, 60000));
-            return true;
-        }
-        if (put->pipelined && now_ms < s->pipeline_paused_until_ms) {
-            request_error(r, SLUICE_E_THROTTLED, NULL, 0, 0); /* it may follow a throttled put */
-            return true;
-        }
+    if (shard_limited(s) && shard_capacity_refuses_put(s, r, wait)) {
+        return true;
     }
     if (!journal_space(s->lane->journal) && s->direct != DIRECT_COPY) { /* group_use_reserve() */
         answer_full(s, r);
@@ -506,8 +489,8 @@ static bool step_put(struct shard *s, struct request *r)
         shard_capacity_charge_put(s, put);
     }
     if (wait > 0) { /* a Kafka put counts like one that was refused once, and then accepted */
-        count_throttled(s, put);
         add_heat(s, put);
+        shard_capacity_count_throttled(s, put);
     }
     if (key_of(put, &put->pending.key)) {
         dedupe_in_flight_add(s->in_flight, s->state.dedupe, &put->pending);

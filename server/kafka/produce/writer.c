@@ -167,17 +167,6 @@ static int16_t translate_failure(const struct kafka_write *write,
     return kafka_shard_error(r->code, r->unknown);
 }
 
-static void slow_producer(const struct kafka_write *write, uint32_t debt_ms)
-{
-    struct kafka_call *call = write->call;
-    if (debt_ms > 0 && kafka_throttle_pause(call, debt_ms, write->attempt.bytes)) {
-        const struct map_stream *s = cluster_map_stream_by_id(call->lane->map, write->stream_id);
-        if (s != NULL) {
-            kafka_warn_stream_throttled(call->connection, s);
-        }
-    }
-}
-
 static void record_failure(struct kafka_write *write, const struct front_shard_result *r)
 {
     struct kafka_attempt *a = &write->attempt;
@@ -195,8 +184,8 @@ static void record_failure(struct kafka_write *write, const struct front_shard_r
     write->refusal = (struct kafka_refusal){.error = error, .message = message};
     if (r->code == SLUICE_E_TIMESTAMP) {
         name_future_records(write);
-    } else if (r->code == SLUICE_E_THROTTLED) {
-        slow_producer(write, r->retry_after_ms);
+    } else if (r->code == SLUICE_E_THROTTLED) { /* no warning, as it may be an injected fault */
+        kafka_throttle_pause(write->call, r->retry_after_ms, a->bytes);
     } else if (r->code == SLUICE_E_NO_SPACE) {
         kafka_warn_if_quota(write->call->connection, write->topic, r->error);
     }
@@ -221,6 +210,17 @@ static bool retry_at_original(struct kafka_write *write, const Sluice__PutReply 
     record_failure(write, &(struct front_shard_result){
                               .code = code, .error = "the batch repeats one in a closed shard"});
     return true;
+}
+
+static void slow_producer(const struct kafka_write *write, uint32_t debt_ms)
+{
+    struct kafka_call *call = write->call;
+    if (debt_ms > 0 && kafka_throttle_pause(call, debt_ms, write->attempt.bytes)) {
+        const struct map_stream *s = cluster_map_stream_by_id(call->lane->map, write->stream_id);
+        if (s != NULL) {
+            kafka_warn_stream_throttled(call->connection, s);
+        }
+    }
 }
 
 static void put_replied(const struct front_shard_result *r, void *user)

@@ -313,6 +313,17 @@ STORY(a_light_kafka_producer_is_not_delayed_for_a_native_writer)
     CHECK(is_near(writers[0].stored, 200) && writers[0].longest_ms < 50);
 }
 
+STORY(kafka_writes_within_the_limit_add_nothing_to_it)
+{
+    struct kafka_client *c = open_limited(w, 1);
+    struct test_writer t = {.native = dial(w, 0), .batch = 400};
+    for (int i = 0; i < 3; i++) {
+        CHECK(throttle_time_ms(c, large_records(i, 1)) == 0);
+        step_native(&t);
+    }
+    CHECK(t.stored == 800);
+}
+
 /* ---- warnings ---- */
 
 static unsigned count_warnings(struct world *w)
@@ -360,6 +371,7 @@ int main(void)
         cmocka_unit_test(small_kafka_batches_and_large_native_ones_get_half_each),
         cmocka_unit_test(a_light_native_writer_is_not_refused_for_a_kafka_producer),
         cmocka_unit_test(a_light_kafka_producer_is_not_delayed_for_a_native_writer),
+        cmocka_unit_test(kafka_writes_within_the_limit_add_nothing_to_it),
         cmocka_unit_test(lasting_throttling_is_logged_once_a_minute),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
