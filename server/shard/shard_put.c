@@ -498,12 +498,19 @@ static bool step_put(struct shard *s, struct request *r)
     return true;
 }
 
+/* Returns what a put counts toward the queue's limit. Refusing a Kafka put could reorder it, and
+ * its front limits the memory. A transactional one has a sequence, which keeps its order. */
+static uint64_t queued_bytes(const struct request *r)
+{
+    return r->u.put.kafka_bytes != 0 && r->message == NULL ? 0 : r->payload_len;
+}
+
 static void enqueue(struct shard *s, struct request *r)
 {
     r->u.put.state = PUT_QUEUED;
     r->shard_at = s;
     STAILQ_INSERT_TAIL(&s->queue, r, queue_next);
-    s->queue_bytes += r->payload_len;
+    s->queue_bytes += queued_bytes(r);
     shard_stir(s);
 }
 
@@ -511,7 +518,7 @@ static struct request *dequeue(struct shard *s)
 {
     struct request *r = STAILQ_FIRST(&s->queue);
     STAILQ_REMOVE_HEAD(&s->queue, queue_next);
-    s->queue_bytes -= r->payload_len;
+    s->queue_bytes -= queued_bytes(r);
     gate_cancel(&s->lane->intake->proposals, &s->log_waiter);
     return r;
 }
@@ -520,7 +527,7 @@ void shard_put_pump(struct shard *s)
 {
     while (!STAILQ_EMPTY(&s->queue) && s->ready && s->phase == SHARD_RUNNING) {
         struct request *r = STAILQ_FIRST(&s->queue);
-        uint64_t len = r->payload_len;
+        uint64_t len = queued_bytes(r);
         /* Taken out first: step_put may link the request elsewhere. */
         STAILQ_REMOVE_HEAD(&s->queue, queue_next);
         if (!step_put(s, r)) {
@@ -683,7 +690,7 @@ void shard_put(struct shard *s, struct request *r)
     } else if (step_put(s, r)) {
         return;
     }
-    if (s->queue_bytes + r->payload_len > SHARD_QUEUE_BYTES_MAX) {
+    if (s->queue_bytes + queued_bytes(r) > SHARD_QUEUE_BYTES_MAX) {
         request_error(r, SLUICE_E_BUSY, NULL, 0, 100);
         return;
     }

@@ -56,9 +56,10 @@ static bool is_near(int64_t value, int64_t expected)
 struct test_writer {
     struct kafka_client *kafka;
     struct client *native;
-    uint32_t batch;  /* records */
-    int32_t window;  /* requests in flight */
-    uint32_t gap_ms; /* between two requests */
+    uint32_t batch;     /* records */
+    int32_t window;     /* requests in flight */
+    uint32_t gap_ms;    /* between two requests */
+    int32_t timeout_ms; /* 0: much shorter than a backlog */
     int64_t producer;
 
     int32_t acknowledged;
@@ -79,7 +80,7 @@ static void step_kafka(struct test_writer *t, bool sends)
     while (sends && c->n_sent - t->acknowledged < t->window && now_ms(c->w) >= t->next_ms) {
         struct test_batch b =
             sequenced(large_records(t->sent, t->batch), t->producer, (uint32_t)t->sent);
-        b.timeout_ms = 3000;
+        b.timeout_ms = t->timeout_ms != 0 ? t->timeout_ms : 3000;
         send_batch(c, b);
         out_free(&b.records);
         t->sent += t->batch;
@@ -270,6 +271,31 @@ STORY(producers_share_a_shard_and_a_light_one_is_not_delayed)
     }
 }
 
+/* Without a limit, or with saved capacity, more arrives than the shard's queue holds. */
+STORY(k11_a_long_queue_refuses_no_batch)
+{
+    const struct sim_disk slow = {.sync_ns = {MS, MS}, .bytes_per_s = 10 << 20};
+    struct test_writer writers[12];
+    open_topic(w, 1);
+    sim_host_set_disk(w->nodes[0].host, &slow);
+    for (size_t i = 0; i < ARRAY_LEN(writers); i++) {
+        writers[i] = (struct test_writer){.kafka = kafka_dial(w, 0), .batch = 1000, .window = 1};
+        step_kafka(&writers[i], true);
+        outcome(writers[i].kafka, 1);
+        writers[i].window = 8;
+        writers[i].timeout_ms = 30000;
+    }
+    struct client *native = dial(w, 0);
+    run_writers(w, writers, ARRAY_LEN(writers), 1000);
+    const uint64_t id = put_send(native, NULL, 0, 1, 1000 * RECORD);
+    run_writers(w, writers, ARRAY_LEN(writers), 5000);
+    CHECK(decode(client_await(native, id, 30000)).code == 0);
+    for (size_t i = 0; i < ARRAY_LEN(writers); i++) {
+        outcome(writers[i].kafka, writers[i].kafka->n_sent);
+        step_kafka(&writers[i], false);
+    }
+}
+
 static void check_halves(struct world *w, uint32_t kafka_batch, uint32_t native_batch)
 {
     struct test_writer writers[] = {
@@ -367,6 +393,7 @@ int main(void)
         cmocka_unit_test(producers_that_reconnect_leave_a_limited_debt),
         cmocka_unit_test(throttled_batches_are_counted),
         cmocka_unit_test(producers_share_a_shard_and_a_light_one_is_not_delayed),
+        cmocka_unit_test(k11_a_long_queue_refuses_no_batch),
         cmocka_unit_test(large_kafka_batches_and_small_native_ones_get_half_each),
         cmocka_unit_test(small_kafka_batches_and_large_native_ones_get_half_each),
         cmocka_unit_test(a_light_native_writer_is_not_refused_for_a_kafka_producer),
