@@ -49,6 +49,8 @@ must "a shard quota" exits 0 "$sluice" quota set --user admin --shards 1
 follow_quota_remedy shards "stream=shards .*shard quota of user admin" --shards --user admin
 
 refuses_puts() { "$sluice" -o json quota usage | jq -e 'any(.users[]; .refusing_puts)' >/dev/null; }
+# The storage quota refuses batches, so only an idempotent producer keeps its order.
+kcat_admin+=(-X enable.idempotence=true)
 must "a stream" exits 0 "$sluice" stream create full --shards 1 --limits off
 must "a storage quota" exits 0 "$sluice" quota set --user admin --stored-bytes 1
 must "is reached" until_ok 20 refuses_puts
