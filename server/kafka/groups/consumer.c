@@ -139,6 +139,7 @@ static size_t retire_topics(struct kafka_group *g, const struct kafka_group_list
             partitions += topic->n_partitions;
         } else {
             kafka_consumer_remove_topic(g, i);
+            kafka_group_mark_dirty(g);
         }
     }
     return partitions;
