@@ -139,6 +139,8 @@ enum {
     SCALING_LIMITS_LEVEL = 16,
 
     FEATURE_LEVEL_NEAR_BOUNDARIES = 17, /* see reshard_is_even() */
+    /* Groups store when they began to read a topic, and their coordinators serve ListOffsets. */
+    FEATURE_LEVEL_KAFKA_GROUP_STARTS = 17,
 };
 
 #endif

@@ -5,6 +5,7 @@
 #include "server/kafka/fetch/fetch_session.h"
 #include "server/kafka/fetch/fetch_zone.h"
 #include "server/kafka/fetch/read_ahead.h"
+#include "server/kafka/topic_lookup.h"
 #include "server/lane/lane_pools.h"
 #include "server/shard/shard.h"
 #include "server/shard/shard_batches.h"
@@ -55,13 +56,6 @@ struct fetch_connection *fetch_connection_of(struct kafka_call *call)
     return slot->state;
 }
 
-static bool has_grown_recently(const struct lane *l, const struct map_stream *s)
-{
-    const struct map_partition *last = &s->partitions[s->n_partitions - 1];
-    return last->added_version != 0 && last->n_shards > 0 &&
-           last->shards[0]->created_s + RECENT_GROWTH_S > env_wall_ms(l->env) / 1000;
-}
-
 bool fetch_connection_sees_growth(struct fetch_connection *c, const struct map_stream *s)
 {
     uint64_t key = get_u64(s->id) | 1;
@@ -74,7 +68,9 @@ bool fetch_connection_sees_growth(struct fetch_connection *c, const struct map_s
     }
     id_table_put(&c->partition_counts, key, (void *)(uintptr_t)s->n_partitions);
     /* The stream may also have grown between the client's Metadata and its first Fetch. */
-    return previous != 0 || (c->assigns_from_cache && has_grown_recently(c->lane, s));
+    return previous != 0 ||
+           (c->assigns_from_cache &&
+            kafka_topic_has_grown_within(s, RECENT_GROWTH_S, env_wall_ms(c->lane->env)));
 }
 
 /* ---- long polls ---- */

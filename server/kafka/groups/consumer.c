@@ -5,6 +5,7 @@
 
 #include "server/kafka/groups/assignors.h"
 #include "server/kafka/groups/capacity.h"
+#include "server/kafka/groups/growth.h"
 
 enum { TOPIC_FIELDS_SIZE = 32 }; /* stored with the name */
 
@@ -186,6 +187,7 @@ static bool update_topics(struct kafka_group *g, struct kafka_group_list *by_str
         g->generation = g->generation % INT32_MAX + 1;
         kafka_group_set_string(g, &g->protocol, kafka_assignor_run(g, topics, n));
         kafka_group_mark_dirty(g);
+        kafka_growth_note_assignments(g);
     }
     free(topics);
     return complete;

@@ -13,11 +13,13 @@
  *   group     = u8 version 1 | head | u32 n | n * (profile | epochs) | member leader
  *               | u32 n | n * (topic | u32 n | n * (member owner | member target | ownership))
  *             | u8 version 2 | head | tenure | u32 members | members * profile | member leader
- *               | u32 n | n * (topic | u32 n | n * member target)
+ *               | u32 n | n * (topic | u32 n | n * member target) | starts
  *               | members * (epochs | u32 n | n * (u16 topic index | u16 partition | ownership))
  *   head      = u8 consumer protocol | u8 classic state | i32 generation | u64 active ms
  *               | string protocol type | string protocol
- *   tenure    = u8 tenure, or u8 128 + tenure | string creator
+ *   tenure    = u8 tenure, or u8 128 + tenure | string creator; 64 is added if there are starts
+ *   starts    = nothing, or from level 17 on:
+ *               u32 n | n * (16 bytes topic id | u64 start ms | u32 partitions), by id
  *   epochs    = i32 epoch | i32 previous epoch
  *   ownership = i32 epoch | u8 revoking
  *   profile   = string id, client id, host, instance id | u32 session ms | u32 rebalance ms

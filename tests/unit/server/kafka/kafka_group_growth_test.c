@@ -172,6 +172,40 @@ static void k7_ends_for_a_group_that_never_commits(void **state)
     assert_int_equal(items_count(rig.items), 0);
 }
 
+/* Returns the time from which the caller must read partition 0, or -1. */
+static int64_t list_start(void)
+{
+    struct kafka_list_offsets_request *q = NEW_REQUEST(list_offsets);
+    NEW_ARRAY(q, topics, 1)->name = "a";
+    NEW_ARRAY(q->topics, partitions, 1)->timestamp = -1;
+    const struct kafka_list_offsets_response *r = SUBMIT(7, q)->response;
+    return r->n_topics > 0 ? r->topics->partitions->timestamp : -1;
+}
+
+static void k7_a_start_needs_the_address_of_a_member_and_permission(void **state)
+{
+    (void)state;
+    set_level(17);
+    advance(4000);
+    EXPECT(0, 1, consumer_request((struct test_member){"g", "x", NULL, 0}, "a"));
+    grow_to(3);
+    struct map_partition *added = &rig.map->streams[0].partitions[2];
+    const struct map_partition without_shards = *added;
+    const struct map_shard shard = {.created_s = 5}, *shards = &shard;
+    added->shards = &shards;
+    added->n_shards = 1;
+    assert_int_equal(list_start(), -1);
+    assert_int_equal(position_of(0), -1);
+    assert_int_equal(list_start(), 4000); /* a second before the assignment */
+    rig.forbidden = "g";
+    assert_int_equal(list_start(), -1);
+    rig.forbidden = NULL;
+    struct kafka_member *m = kafka_group_find(rig.table, "g")->members.at[0];
+    m->profile.client_host = "/other";
+    assert_int_equal(list_start(), -1);
+    *added = without_shards;
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -183,6 +217,7 @@ int main(void)
         RIG_TEST(k7_holds_before_the_first_commit),
         LEVEL_14_TEST(k7_holds_before_the_first_commit),
         RIG_TEST(k7_ends_for_a_group_that_never_commits),
+        RIG_TEST(k7_a_start_needs_the_address_of_a_member_and_permission),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -264,7 +264,7 @@ static void members_change_their_protocol_one_by_one(void **state)
     for (seed = 1; seed <= (seeds != NULL ? strtoul(seeds, NULL, 10) : 40); seed++) {
         run_history();
         close_rig(NULL);
-        open_rig(NULL);
+        open_rig_at(seed % 2 == 0 ? FEATURE_LEVEL_KAFKA_GROUP_PAGES : FEATURE_LEVEL);
     }
 }
 

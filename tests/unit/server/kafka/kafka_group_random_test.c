@@ -265,7 +265,7 @@ static void check_classic(void)
 static void run_histories(void (*step)(struct random_client *c), void (*check_converged)(void))
 {
     const char *seeds = getenv("SEEDS");
-    for (seed = 1; seed <= (seeds != NULL ? strtoul(seeds, NULL, 10) : 30); seed++) {
+    for (seed = 1; seed <= (seeds != NULL ? strtoul(seeds, NULL, 10) : 45); seed++) {
         random_state = seed;
         memset(clients, 0, sizeof clients);
         for (unsigned i = 0; i < STEPS + CALM_STEPS; i++) {
@@ -292,7 +292,7 @@ static void run_histories(void (*step)(struct random_client *c), void (*check_co
         advance(KAFKA_GROUP_RETENTION_MS);
         HOLDS(rig.table->groups.n == 0);
         close_rig(NULL);
-        open_rig_at(FEATURE_LEVEL_KAFKA_GROUP_PAGES - seed % 2);
+        open_rig_at(seed % 3 == 2 ? FEATURE_LEVEL : FEATURE_LEVEL_KAFKA_GROUP_PAGES - seed % 3);
     }
 }
 

@@ -548,6 +548,20 @@ static void a_creator_matches_the_golden_file(void **state)
     check_golden_items("server_kafka_groups_fuzz.creator");
 }
 
+static void starts_match_the_golden_file(void **state)
+{
+    (void)state;
+    set_level(17);
+    struct test_member x = {"g", "x", NULL, 0};
+    subscribe(&x, "a", "b");
+    fail_over();
+    check_golden_items("server_kafka_groups_fuzz.starts");
+    advance(KAFKA_CONSUMER_SESSION_MS);
+    fail_over();
+    advance(KAFKA_UNUSED_GROUP_RETENTION_MS);
+    assert_int_equal(items_count(rig.items), 0);
+}
+
 static void a_transaction_matches_the_golden_file(void **state)
 {
     (void)state;
@@ -600,6 +614,7 @@ int main(void)
         RIG_TEST(slow_patterns_delay_only_those_of_their_user),
         RIG_TEST(a_transaction_matches_the_golden_file),
         RIG_TEST(a_creator_matches_the_golden_file),
+        RIG_TEST(starts_match_the_golden_file),
         RIG_TEST(items_match_the_golden_file),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
