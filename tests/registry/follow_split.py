@@ -7,68 +7,32 @@ import atexit
 import itertools
 import os
 import subprocess
-import sys
 import threading
 import time
 
 import boto3
 from checks import TIMEOUT_FACTOR, check, equal, finish, until
 from fixture import create, open_shards, range_of
+from printing_consumers import JAVA, franz_go, java, kafka_python, kafkajs, librdkafka
 
 ENV, STREAM = os.environ, "growing"
-SERVERS = ENV["KAFKA_BOOTSTRAP_SERVERS"]
 DELAY_MAX_S = 120  # Kafka's clients refresh their metadata every 300 s
-JAVA = ["java", "-Xmx256m", "-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC", "-cp"]
 KCL = f"{ENV['COMPAT_KCL']}/3.5.1"
-LIBRDKAFKA = f"""
-import sys, confluent_kafka
-settings = dict(word.split("=") for word in sys.argv[2:])
-consumer = confluent_kafka.Consumer(settings | {{"bootstrap.servers": "{SERVERS}"}})
-consumer.subscribe([sys.argv[1]])
-while True:
-    message = consumer.poll()
-    if not message.error():
-        print(int(message.value()))
-"""
-KAFKA_PYTHON = f"""
-import kafka
-for message in kafka.KafkaConsumer("{STREAM}", group_id="python", bootstrap_servers="{SERVERS}"):
-    print(int(message.value))
-"""
-KAFKAJS = f"""
-const {{ Kafka }} = require("{ENV["COMPAT_MODULES"]}/node_modules/kafkajs")
-const kafka = new Kafka({{ brokers: {SERVERS.split(",")}, logLevel: 0 }})
-const consumer = kafka.consumer({{ groupId: "js" }})
-consumer.connect().then(() => consumer.subscribe({{ topic: "{STREAM}" }})).then(() =>
-    consumer.run({{ eachMessage: async (m) => console.log(String(m.message.value)) }}))
-"""
-
-
-def java(protocol):
-    tool = [*JAVA, ENV["COMPAT_CLASSPATH"], "org.apache.kafka.tools.consumer.ConsoleConsumer"]
-    group = ["--group", f"java-{protocol}", "--command-property", f"group.protocol={protocol}"]
-    return [*tool, "--bootstrap-server", SERVERS, "--topic", STREAM, *group]
-
-
-def librdkafka(group, *settings, topic=STREAM):
-    return [sys.executable, "-uc", LIBRDKAFKA, topic, f"group.id={group}", *settings]
-
-
 COMMANDS = {
-    "Java": java("classic"),
-    "Java, KIP-848": java("consumer"),
-    "librdkafka": librdkafka("eager"),
-    "librdkafka, KIP-848": librdkafka("new", "group.protocol=consumer"),
+    "Java": java(STREAM, "java-classic", "group.protocol=classic"),
+    "Java, KIP-848": java(STREAM, "java-consumer", "group.protocol=consumer"),
+    "librdkafka": librdkafka(STREAM, "eager"),
+    "librdkafka, KIP-848": librdkafka(STREAM, "new", "group.protocol=consumer"),
     "librdkafka, cooperative, static, pattern, no commits": librdkafka(
+        "^grow.*",
         "other",
         "partition.assignment.strategy=cooperative-sticky",
         "group.instance.id=one",
         "enable.auto.commit=false",
-        topic="^grow.*",
     ),
-    "franz-go": [f"{ENV['COMPAT_FRANZ']}/consumer", STREAM],
-    "kafka-python": [sys.executable, "-uc", KAFKA_PYTHON],
-    "KafkaJS": [ENV["COMPAT_NODE"], "-e", KAFKAJS],
+    "franz-go": franz_go(STREAM),
+    "kafka-python": kafka_python(STREAM),
+    "KafkaJS": kafkajs(STREAM),
     "KCL": [
         *JAVA,
         f"{KCL}/classes:{KCL}/jars/*",
