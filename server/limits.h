@@ -23,6 +23,8 @@ struct write_limits {
 };
 enum { WRITE_BYTES_DEFAULT = 1 << 20, WRITE_RECORDS_DEFAULT = 1000 };
 
+/* Load has to last this long before it changes the shards of a stream. */
+enum { OVERLOAD_LASTING_S = 10 };
 /* A shard's leader reports this many hash keys that divide its load into equal parts. */
 enum { HEAT_REPORTED_CUTS = 7 };
 

@@ -94,7 +94,7 @@ struct replica_heat {
     uint64_t busy_ago_ms;
     struct hash128 half;
     bool has_half, full;
-    bool measures_overload, has_cuts;
+    bool has_cuts;
     uint32_t overload_permille, overload_s;
     uint64_t kafka_records_per_s;
     struct hash128 cuts[HEAT_REPORTED_CUTS];

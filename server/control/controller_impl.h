@@ -103,7 +103,6 @@ struct actual_group {
     uint8_t kafka_producers; /* if closed: enum dedupe_kafka_status */
     struct replica_heat *heat;  /* as told at heat_ms; NULL: nothing was written lately */
     uint64_t heat_ms;
-    uint64_t busy_seen_ms, busy_ago_ms; /* the last report of a busy second; it outlasts `heat` */
     uint64_t load;              /* bytes per second that are written, over about a minute; reconciler_balance.c */
     bool load_known;
     uint64_t balanced_ms;       /* when it got another preferred leader because of it */

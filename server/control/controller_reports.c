@@ -96,8 +96,9 @@ static uint64_t rate_step(uint64_t rate)
     return (uint64_t)shift * 4 + (rate >> shift);
 }
 
-/* Load is reported when a rate changes by about a fifth or ends, and while the shard throttles.
- * A significant load is repeated every few seconds, because its split point moves. */
+/* Load is reported when a rate changes by about a fifth or ends, and while the shard throttles
+ * or is overloaded. A significant load is repeated every few seconds, because its split point
+ * moves. */
 static uint64_t heat_word(const struct controller *c, const struct replica_status *r)
 {
     const struct replica_heat *h = r->heat;
@@ -106,7 +107,8 @@ static uint64_t heat_word(const struct controller *c, const struct replica_statu
     }
     bool significant = h->load_permille > HEAT_TOLD_PERMILLE ||
                        (h->busy_ago_ms != 0 && h->busy_ago_ms < HEAT_TOLD_MS);
-    uint64_t when = (significant ? controller_now(c) / HEAT_TOLD_MS : 0) + h->throttled_ms;
+    uint64_t when = (significant ? controller_now(c) / HEAT_TOLD_MS : 0) + h->throttled_ms +
+                    h->overload_s;
     return rate_step(h->bytes_per_s) | rate_step(h->records_per_s) << 8 |
            rate_step(h->refused_bytes_per_s) << 16 | rate_step(h->refused_records_per_s) << 24 |
            (uint64_t)1 << 32 | (uint64_t)h->full << 33 | (uint64_t)h->n_keys << 34 | when << 40;
@@ -524,10 +526,6 @@ static void take_leader(struct controller *c, struct actual_group *a, uint32_t n
         a->heat = a->heat != NULL ? a->heat : xcalloc(1, sizeof *a->heat);
         heat_take(r->heat, a->heat);
         a->heat_ms = controller_now(c);
-        if (a->heat->busy_ago_ms != 0) {
-            a->busy_seen_ms = a->heat_ms;
-            a->busy_ago_ms = a->heat->busy_ago_ms;
-        }
     } else {
         free(a->heat);
         a->heat = NULL;

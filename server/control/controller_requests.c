@@ -299,12 +299,12 @@ static void lead_update(struct call *call)
         memcpy(e.stream_id, s->id, 16);
         e.set_max_shards = m->set_max_shards;
         e.max_shards = m->max_shards;
-        e.reset_peak = m->reset_peak;
+        e.reset_peak = scaling_releases_capacity(c, m, s);
         int code = scaling_check_update(c, m, s, call->reason);
         if (code != SLUICE_E_OK) {
             call_error(call, code, call->reason);
         } else if (!store_guard_holds_retention(call, s, &e)) {
-            if (m->reset_peak) {
+            if (e.reset_peak) {
                 scaling_reset_meter(c, s);
             }
             call_propose(call, &e, update_applied);

@@ -252,6 +252,7 @@ static void status_arrived(struct env_msg *m)
 static bool fill_heat(const struct shard *s, struct replica_heat *h)
 {
     enum { KEYS_LEAST_PERMILLE = 75 }; /* with it, none of a tenth is missing */
+    enum { CUTS_LEAST_PERMILLE = 300 }; /* a lighter shard is at most halved */
     uint64_t now = env_now_ms(s->lane->env);
     struct heat_rates rates;
     heat_rates(s->heat, now, &rates);
@@ -263,7 +264,13 @@ static bool fill_heat(const struct shard *s, struct replica_heat *h)
     }
     h->throttled_ms = rates.throttled_ms;
     h->busy_ago_ms = rates.busy_ago_ms;
-    h->has_half = heat_cuts(s->heat, 1, &h->half) == 1;
+    h->overload_permille = (uint32_t)fmin(rates.overload * 1000, UINT32_MAX / 2);
+    h->overload_s = (uint32_t)rates.overload_s;
+    h->kafka_records_per_s = (uint64_t)fmax(rates.kafka_records_per_s, 0);
+    h->has_cuts = h->load_permille >= CUTS_LEAST_PERMILLE &&
+                  heat_cuts(s->heat, HEAT_REPORTED_CUTS, h->cuts) == HEAT_REPORTED_CUTS;
+    h->half = h->cuts[HEAT_REPORTED_CUTS / 2];
+    h->has_half = h->has_cuts || heat_cuts(s->heat, 1, &h->half) == 1;
     struct heat_key keys[HEAT_KEYS];
     unsigned n = heat_keys(s->heat, KEYS_LEAST_PERMILLE / 1000.0, keys);
     for (h->n_keys = 0; h->n_keys < n && h->n_keys < REPLICA_HOT_KEYS; h->n_keys++) {

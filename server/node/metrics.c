@@ -414,7 +414,7 @@ static void say_streams(struct strbuf *t, const struct stream_stats *all, size_t
     }
     say_head(t, "stream_scalings_total", "counter",
              "Automatic splits (hot_shard, capacity) and merges (cold, maximum) of an on-demand "
-             "stream.");
+             "stream. At its maximum, hot_shard also counts merges that move boundaries.");
     for (size_t i = 0; i < n; i++) {
         for (unsigned r = 0; r < ARRAY_LEN(reasons) && all[i].on_demand; r++) {
             strbuf_printf(

@@ -15,8 +15,8 @@
 
 #include "proto/base.h"
 #include "proto/utf8.h"
-
-typedef unsigned __int128 u128;
+#include "server/shard/overload.h"
+#include "server/state/hash_position.h"
 
 enum heat_dimension { BYTES, RECORDS, DIMENSIONS };
 #define GROWTH_MAX 1048576.0 /* weight after 20 half-lives, at which the sums are rescaled */
@@ -34,7 +34,10 @@ struct heat {
     uint32_t counted, sample_every;
     struct batch_draws draws;
     double all[DIMENSIONS], refused[DIMENSIONS]; /* exact sums over all batches, not sampled */
-    double pinned[DIMENSIONS];
+    double kafka[DIMENSIONS]; /* from Kafka fronts; `all` has these bytes, but not the records */
+    double kafka_refused;     /* records, which `refused` does not have either */
+    struct overload overload;
+    bool is_kafka;                    /* the last batch that was added */
     double before_second[DIMENSIONS]; /* `all` at second_ms, when the current second began */
     uint64_t second_ms, busy_end_ms;  /* busy_end_ms is 0 if no earlier second was busy */
     double drawn[DIMENSIONS];         /* sum of all buckets */
@@ -47,25 +50,12 @@ struct heat {
 };
 _Static_assert(sizeof(struct heat) <= 4096, "a shard's heat is small");
 
-static u128 hash_to_u128(const struct hash128 *h)
-{
-    return (u128)__builtin_bswap64(get_u64(h->b)) << 64 | __builtin_bswap64(get_u64(h->b + 8));
-}
-
-static struct hash128 hash_at(u128 v)
-{
-    struct hash128 h = {0};
-    put_u64(h.b, __builtin_bswap64((uint64_t)(v >> 64)));
-    put_u64(h.b + 8, __builtin_bswap64((uint64_t)v));
-    return h;
-}
-
 /* Returns the position of the range's last key, relative to its first key. */
-static u128 last_position(const struct heat *h)
+static hash_position last_position(const struct heat *h)
 {
-    return hash_to_u128(&h->last) - hash_to_u128(&h->first);
+    return hash_to_position(&h->last) - hash_to_position(&h->first);
 }
-static u128 bucket_width(const struct heat *h)
+static hash_position bucket_width(const struct heat *h)
 {
     return last_position(h) / HEAT_BUCKETS + 1;
 }
@@ -104,7 +94,7 @@ static void scale_sums(struct heat *h, double by)
     for (unsigned d = 0; d < DIMENSIONS; d++) {
         h->all[d] *= by;
         h->refused[d] *= by;
-        h->pinned[d] *= by;
+        h->kafka[d] *= by;
         h->before_second[d] *= by;
         h->drawn[d] *= by;
         for (unsigned i = 0; i < HEAT_BUCKETS; i++) {
@@ -114,6 +104,7 @@ static void scale_sums(struct heat *h, double by)
             h->sums[d][i] *= (float)by;
         }
     }
+    h->kafka_refused *= by;
     for (unsigned i = 0; i < HEAT_KEYS; i++) {
         h->ranks[i] *= (float)by;
     }
@@ -221,9 +212,10 @@ static void add_draw(struct heat *h, const struct batch_draw *d, double unit,
 {
     sluice_assert(hash_compare(&d->hash, &h->first) >= 0);
     sluice_assert(hash_compare(&d->hash, &h->last) <= 0);
-    double load[DIMENSIONS] = {[BYTES] = unit * d->bytes, [RECORDS] = unit * d->records};
+    double load[DIMENSIONS] = {
+        [BYTES] = unit * d->bytes, [RECORDS] = h->is_kafka ? 0 : unit * d->records};
     unsigned bucket =
-        (unsigned)((hash_to_u128(&d->hash) - hash_to_u128(&h->first)) / bucket_width(h));
+        (unsigned)((hash_to_position(&d->hash) - hash_to_position(&h->first)) / bucket_width(h));
     unsigned key = key_slot(h, d);
     for (unsigned k = 0; k < DIMENSIONS; k++) {
         h->drawn[k] += load[k];
@@ -233,22 +225,23 @@ static void add_draw(struct heat *h, const struct batch_draw *d, double unit,
     h->ranks[key] += (float)(load[leads] / h->limit_per_s[leads]);
 }
 
-void heat_add(struct heat *h, const struct batch_header *batch)
+void heat_add(struct heat *h, const struct batch_header *batch, bool is_kafka)
 {
-    h->all[BYTES] += h->unit * batch_header_weight(batch);
-    h->all[RECORDS] += h->unit * batch->record_count;
+    double bytes = batch_header_weight(batch), records = is_kafka ? 0 : batch->record_count;
+    h->is_kafka = is_kafka;
+    h->all[BYTES] += h->unit * bytes;
+    h->all[RECORDS] += h->unit * records;
+    if (is_kafka) {
+        h->kafka[BYTES] += h->unit * bytes;
+        h->kafka[RECORDS] += h->unit * batch->record_count;
+    }
+    double by_bytes = bytes / h->limit_per_s[BYTES], by_records = records / h->limit_per_s[RECORDS];
+    overload_add(&h->overload, by_bytes > by_records ? by_bytes : by_records, h->window_ms);
     for (unsigned i = 0; i < h->draws.n; i++) {
         add_draw(h, &h->draws.draws[i], h->unit * h->sample_every, dominant_dimension(h));
     }
 }
 
-void heat_pin(struct heat *h, const struct batch_header *batch)
-{
-    h->pinned[BYTES] += h->unit * batch_header_weight(batch);
-    h->pinned[RECORDS] += h->unit * batch->record_count;
-}
-
-/* Returns refused_bits shifted so that bit 0 stands for `second`. */
 static uint32_t refused_bits_at(const struct heat *h, uint64_t second)
 {
     uint64_t passed = second - min_u64(second, h->refused_ms / 1000);
@@ -264,7 +257,7 @@ void heat_refuse(struct heat *h, const struct batch_header *batch)
     h->refused_bits = refused_bits_at(h, now_ms / 1000) | 1;
     h->refused_ms = now_ms;
     h->refused[BYTES] += h->unit * batch_header_weight(batch);
-    h->refused[RECORDS] += h->unit * batch->record_count;
+    *(h->is_kafka ? &h->kafka_refused : &h->refused[RECORDS]) += h->unit * batch->record_count;
 }
 
 /* ---- queries ---- */
@@ -280,7 +273,8 @@ static double movable_share(const struct heat *h, enum heat_dimension d)
     if (h->drawn[d] <= 0) {
         return 0;
     }
-    return fmax(1 - fmax(h->sums[d][hottest] / h->drawn[d], h->pinned[d] / h->all[d]), 0);
+    double pinned = d == BYTES ? h->kafka[BYTES] / h->all[BYTES] : 0;
+    return fmax(1 - fmax(h->sums[d][hottest] / h->drawn[d], pinned), 0);
 }
 
 static uint32_t measure_throttled_ms(const struct heat *h, uint64_t now_ms)
@@ -301,9 +295,10 @@ void heat_rates(const struct heat *h, uint64_t now_ms, struct heat_rates *out)
     double per_s = 1 / (sum * growth(h, now_ms));
     *out = (struct heat_rates){
         .bytes_per_s = h->all[BYTES] * per_s,
-        .records_per_s = h->all[RECORDS] * per_s,
+        .records_per_s = (h->all[RECORDS] + h->kafka[RECORDS]) * per_s,
+        .kafka_records_per_s = (h->kafka[RECORDS] - h->kafka_refused) * per_s,
         .refused_bytes_per_s = h->refused[BYTES] * per_s,
-        .refused_records_per_s = h->refused[RECORDS] * per_s,
+        .refused_records_per_s = (h->refused[RECORDS] + h->kafka_refused) * per_s,
         .idle = now_ms >= h->window_ms + HEAT_IDLE_MS,
         .throttled_ms = measure_throttled_ms(h, now_ms),
         .observed_ms = observed,
@@ -315,7 +310,8 @@ void heat_rates(const struct heat *h, uint64_t now_ms, struct heat_rates *out)
     uint32_t lately = refused_bits_at(h, now_ms / 1000) & ((1u << HEAT_FULL_WINDOW_S) - 1);
     out->full = __builtin_popcount(lately) >= HEAT_FULL_S;
     double bytes = out->bytes_per_s / h->limit_per_s[BYTES];
-    double records = out->records_per_s / h->limit_per_s[RECORDS];
+    double records = h->all[RECORDS] * per_s / h->limit_per_s[RECORDS];
+    out->overload = overload_measure(&h->overload, now_ms, &out->overload_s);
     out->load = fmax(bytes, records);
     out->rest = fmax(bytes * movable_share(h, BYTES), records * movable_share(h, RECORDS));
 }
@@ -323,7 +319,7 @@ void heat_rates(const struct heat *h, uint64_t now_ms, struct heat_rates *out)
 /* An interval of the range with evenly spread load, or a single key. */
 struct heat_interval {
     /* positions relative to the first key; `to` is exclusive, except at the range's end */
-    u128 from, to;
+    hash_position from, to;
     double load;
     bool single;
 };
@@ -332,16 +328,16 @@ struct heat_cutter {
     const struct heat *h;
     double part, passed; /* load of each part, and load before the current interval */
     unsigned wanted, made, found;
-    u128 above; /* position of the last cut */
+    hash_position above; /* position of the last cut */
     struct hash128 *out;
 };
 
-static void cut_at(struct heat_cutter *c, u128 position)
+static void cut_at(struct heat_cutter *c, hash_position position)
 {
     position = position > last_position(c->h) ? last_position(c->h) : position;
     c->made++;
     if (position > c->above) {
-        c->out[c->found++] = hash_at(hash_to_u128(&c->h->first) + position);
+        c->out[c->found++] = hash_at_position(hash_to_position(&c->h->first) + position);
         c->above = position;
     }
 }
@@ -351,7 +347,7 @@ static void cut_interval(struct heat_cutter *c, const struct heat_interval *s)
     while (c->made < c->wanted && c->part * (c->made + 1) < c->passed + s->load) {
         double into = (c->part * (c->made + 1) - c->passed) / s->load;
         if (!s->single) {
-            cut_at(c, s->from + (u128)((double)(s->to - s->from) * fmax(into, 0)));
+            cut_at(c, s->from + (hash_position)((double)(s->to - s->from) * fmax(into, 0)));
         } else {
             /* cut before or after the key; the range's first key cannot start an upper child */
             cut_at(c, into < 0.5 && s->from > 0 ? s->from : s->from + 1);
@@ -385,19 +381,20 @@ unsigned heat_cuts(const struct heat *h, unsigned n, struct hash128 *out)
     }
     qsort(keys, n_keys, sizeof *keys, by_hash);
     struct heat_cutter c = {.h = h, .part = h->drawn[d] / (n + 1), .wanted = n, .out = out};
-    u128 first = hash_to_u128(&h->first), width = bucket_width(h), end = last_position(h);
+    hash_position first = hash_to_position(&h->first), width = bucket_width(h),
+                  end = last_position(h);
     unsigned next = 0;
     for (unsigned b = 0; b < HEAT_BUCKETS && width * b <= end; b++) {
-        u128 from = width * b, to = end - from < width ? end : from + width;
+        hash_position from = width * b, to = end - from < width ? end : from + width;
         double rest = h->buckets[d][b];
         unsigned end_key = next;
-        for (; end_key < n_keys && (hash_to_u128(&keys[end_key].hash) - first) / width == b;
+        for (; end_key < n_keys && hash_to_position(&keys[end_key].hash) - first - from < width;
              end_key++) {
             rest -= keys[end_key].load;
         }
         double density = to > from && rest > 0 ? rest / (double)(to - from) : 0;
         for (; next < end_key; next++) {
-            u128 position = hash_to_u128(&keys[next].hash) - first;
+            hash_position position = hash_to_position(&keys[next].hash) - first;
             cut_interval(&c, &(struct heat_interval){from, position,
                                                      density * (double)(position - from), false});
             cut_interval(&c, &(struct heat_interval){position, position, keys[next].load, true});

@@ -5,7 +5,8 @@
  * share of it. At high rates only some batches are sampled. Sums decay with a half-life of
  * HEAT_HALF_LIFE_MS. This finds the median key within a few percent, and every key with a tenth of
  * the load. Throttled batches count too, as unmet demand. A new load takes half a minute to show in
- * the sums, and a burst hardly shows, so throttling and busy seconds are tracked separately.
+ * the sums, and a burst hardly shows, so overloads (overload.h), throttling and busy seconds are
+ * tracked separately.
  *
  * A shard that is written to uses at most 4 KiB, others nothing. Used only on the shard's lane. */
 #ifndef SLUICE_HEAT_H
@@ -50,21 +51,22 @@ void heat_configure(struct heat *h, struct write_limits limits, bool names);
 /* Begins accounting for a batch. Returns a sample buffer, owned by h, to pass to
  * batch_check_and_draw(), or NULL if this batch is not sampled. */
 struct batch_draws *heat_begin_batch(struct heat *h, uint64_t now_ms);
-/* Adds the batch from the last heat_begin_batch() to the load, with its samples. */
-void heat_add(struct heat *h, const struct batch_header *batch);
-/* Records that a batch already added was sent to a Kafka partition. One child continues the
- * partition, so a split does not move such load. */
-void heat_pin(struct heat *h, const struct batch_header *batch);
+/* Adds the batch from the last heat_begin_batch() to the load, with its samples. A batch for a
+ * Kafka partition is load only by its bytes. One child continues the partition, so a split does not
+ * move that load. */
+void heat_add(struct heat *h, const struct batch_header *batch, bool is_kafka);
 /* Records that a batch already added was throttled by the shard's limits. */
 void heat_refuse(struct heat *h, const struct batch_header *batch);
 
 struct heat_rates {
     double bytes_per_s, records_per_s;                 /* offered load, accepted plus throttled */
     double refused_bytes_per_s, refused_records_per_s; /* throttled part of that load */
+    double kafka_records_per_s;                        /* accepted from Kafka fronts */
+    double overload, overload_s;                       /* see overload_measure() */
     double load; /* fraction of the shard's limit, by bytes or records, whichever is higher */
     bool full;   /* the shard is saturated now, whatever the average load is */
     bool idle;   /* the writes have ended, and the rates are only their remains */
-    double rest; /* `load` without the hottest key or the pinned load, whichever is larger */
+    double rest; /* `load` without the hottest key or Kafka's load, whichever is larger */
     /* time from the first to the last refusal, without gaps of HEAT_IDLE_MS; 0 unless throttling */
     uint32_t throttled_ms;
     uint64_t busy_ago_ms; /* time since the last busy second; 0 if there was none */

@@ -1,10 +1,13 @@
 /* shard_capacity.c: see shard_capacity.h. */
 #include "server/shard/shard_capacity.h"
 
+#include <math.h>
+
 #include "proto/base.h"
 #include "proto/batch_layout.h"
 #include "server/shard/heat.h"
 #include "server/shard/shard.h"
+#include "server/state/hash_position.h"
 #include "server/state/map_scaling.h"
 
 enum {
@@ -21,13 +24,25 @@ static void configure_bucket(const struct shard *s, struct quota *bucket, uint64
     quota_resize(bucket, rate, rate * seconds, env_now_ms(s->lane->env));
 }
 
+/* On the way to a shard count, a shard may stand for several wanted ones (reshard_steps.h). */
+static uint32_t find_limit_percent(const struct shard *s, const struct map_stream *stream)
+{
+    if (stream->on_demand) {
+        return map_scaling_limit_percent(stream, env_wall_ms(s->lane->env));
+    }
+    const struct shard_identity *i = &s->state.identity;
+    double width = ldexp((double)(hash_to_position(&i->last) - hash_to_position(&i->first)), -128);
+    return (uint32_t)fmax(round(width * stream->target * NOMINAL_PERCENT), NOMINAL_PERCENT);
+}
+
 void shard_capacity_refresh(struct shard *s)
 {
     struct shard_capacity *c = &s->capacity;
     const struct cluster_map *map = s->lane->map;
     uint64_t version = map != NULL ? map->version : 0;
     if (c->percent != 0 && c->map_version == version &&
-        (c->percent == NOMINAL_PERCENT || env_wall_ms(s->lane->env) < c->raised_until_ms)) {
+        (c->percent == NOMINAL_PERCENT || !c->on_demand ||
+         env_wall_ms(s->lane->env) < c->raised_until_ms)) {
         return;
     }
     const struct map_stream *stream =
@@ -35,8 +50,7 @@ void shard_capacity_refresh(struct shard *s)
     c->map_version = version;
     c->on_demand = stream != NULL && stream->on_demand;
     c->raised_until_ms = c->on_demand ? stream->scaling_paused_until_ms : 0;
-    c->percent = c->on_demand ? map_scaling_limit_percent(stream, env_wall_ms(s->lane->env))
-                              : NOMINAL_PERCENT;
+    c->percent = stream != NULL ? find_limit_percent(s, stream) : NOMINAL_PERCENT;
     const struct settings *set = &s->lane->settings;
     configure_bucket(s, &c->bytes, set->shard_bytes_per_s);
     configure_bucket(s, &c->records, set->shard_records_per_s);

@@ -351,10 +351,7 @@ static struct heat *heat_of(struct shard *s)
 
 static void add_heat(struct shard *s, const struct put *put)
 {
-    heat_add(heat_of(s), &put->header);
-    if (put->kafka_bytes != 0) {
-        heat_pin(s->heat, &put->header);
-    }
+    heat_add(heat_of(s), &put->header, put->kafka_bytes != 0);
 }
 
 bool shard_load(const struct shard *s, struct heat_rates *out)

@@ -65,7 +65,7 @@ static struct map_reshard *reshard_find(struct map_stream *s, uint64_t id)
     return NULL;
 }
 
-static void reshard_over(struct map_stream *s, struct map_reshard *x)
+static void reshard_over(const struct controller_machine *m, struct map_stream *s, struct map_reshard *x)
 {
     for (unsigned i = 0; i < x->n_parents; i++) {
         struct map_shard *parent = cluster_map_shard(s, x->parents[i]);
@@ -76,7 +76,7 @@ static void reshard_over(struct map_stream *s, struct map_reshard *x)
     if (s->n_reshards > 0) {
         return;
     }
-    if (s->target != 0 && reshard_is_even(s, s->target)) {
+    if (s->target != 0 && reshard_is_even(s, s->target, m->level)) {
         s->target = 0;
     }
     if (s->target == 0 && s->keying == 0 && s->status == STREAM_UPDATING) { /* a key may have changed while the cluster split by itself */
@@ -224,7 +224,7 @@ void machine_reshard_target(struct controller_machine *m, const struct controlle
         r->code = SLUICE_E_INVALID;
         return;
     }
-    if (reshard_is_even(s, e->target)) {
+    if (reshard_is_even(s, e->target, m->level)) {
         return;
     }
     unsigned old = 0;
@@ -261,7 +261,7 @@ static int step_undo(struct controller_machine *m, struct map_stream *s, struct 
     for (unsigned i = 0; i < x->n_children; i++) {
         shard_drop(m, s, x->children[i]);
     }
-    reshard_over(s, x);
+    reshard_over(m, s, x);
     return SLUICE_E_OK;
 }
 
@@ -286,7 +286,7 @@ static int step_decide(struct map_stream *s, struct map_reshard *x, uint64_t ver
 }
 
 /* The reshard is over when its parents have ended and its children are open. */
-static void finish_if_over(struct map_stream *s, struct map_reshard *x)
+static void finish_if_over(const struct controller_machine *m, struct map_stream *s, struct map_reshard *x)
 {
     for (unsigned i = 0; i < x->n_parents; i++) {
         const struct map_shard *parent = cluster_map_shard(s, x->parents[i]);
@@ -304,10 +304,10 @@ static void finish_if_over(struct map_stream *s, struct map_reshard *x)
         struct map_shard *child = cluster_map_shard(s, x->children[i]);
         child->reshard = 0;
     }
-    reshard_over(s, x);
+    reshard_over(m, s, x);
 }
 
-static int step_ended(struct map_stream *s, struct map_reshard *x, const struct controller_entry *e)
+static int step_ended(const struct controller_machine *m, struct map_stream *s, struct map_reshard *x, const struct controller_entry *e)
 {
     struct map_shard *parent = cluster_map_shard(s, e->shard);
     if (!x->decided || parent == NULL || parent->reshard != x->id || !parent->closed || parent->ended) {
@@ -318,7 +318,7 @@ static int step_ended(struct map_stream *s, struct map_reshard *x, const struct 
     parent->ended_ms = e->time_ms;
     parent->kafka_producers = e->kafka_producers;
     partition_chains_end(s, parent);
-    finish_if_over(s, x);
+    finish_if_over(m, s, x);
     return SLUICE_E_OK;
 }
 
@@ -337,7 +337,7 @@ static int step_opened(const struct controller_machine *m, struct map_stream *s,
         return SLUICE_E_CONFLICT;
     }
     child->opened = true;
-    finish_if_over(s, x);
+    finish_if_over(m, s, x);
     return SLUICE_E_OK;
 }
 
@@ -370,7 +370,7 @@ void machine_reshard_step(struct controller_machine *m, const struct controller_
         r->code = step_decide(s, x, m->index);
         break;
     case RESHARD_STEP_ENDED:
-        r->code = step_ended(s, x, e);
+        r->code = step_ended(m, s, x, e);
         break;
     case RESHARD_STEP_OPENED:
         r->code = step_opened(m, s, x, e);

@@ -2,18 +2,26 @@
 #include "server/state/reshard_plan.h"
 
 #include <stdlib.h>
-#include <string.h>
 
 #include "proto/base.h"
+#include "server/state/controller_entry.h"
+#include "server/state/hash_position.h"
 #include "server/state/partition_chains.h"
-
-enum { EARLY_MERGE_SHARE = 8 }; /* one early merge for so many shards: each lowers the capacity */
 
 unsigned reshard_open_count(const struct map_stream *s)
 {
     unsigned n = 0;
     for (unsigned i = 0; i < s->n_shards; i++) {
         n += !s->shards[i].closed && !s->shards[i].coming;
+    }
+    return n;
+}
+
+unsigned reshard_pending_splits(const struct map_stream *s)
+{
+    unsigned n = 0;
+    for (unsigned i = 0; i < s->n_reshards; i++) {
+        n += !s->reshards[i].decided && s->reshards[i].n_children == 2;
     }
     return n;
 }
@@ -37,70 +45,55 @@ static const struct map_shard **open_in_order(const struct map_stream *s, unsign
     return list;
 }
 
-bool reshard_is_even(const struct map_stream *s, uint32_t target)
+/* Returns the first key of range i of `target`, or else the first key of `shard` if that is near. */
+static struct hash128 even_boundary(uint32_t i, uint32_t target, const struct map_shard *shard,
+                                    unsigned level)
+{
+    struct hash128 first, last;
+    hash_range(i, target, &first, &last);
+    hash_position a = hash_to_position(&first), b = hash_to_position(&shard->first);
+    bool near = (a > b ? a - b : b - a) <= UINT64_MAX && level >= FEATURE_LEVEL_NEAR_BOUNDARIES;
+    return near ? shard->first : first;
+}
+
+bool reshard_is_even(const struct map_stream *s, uint32_t target, unsigned level)
 {
     unsigned n;
     const struct map_shard **list = open_in_order(s, &n);
     bool even = n == target;
     for (unsigned i = 0; even && i < n; i++) {
-        struct hash128 first;
-        struct hash128 last;
-        hash_range(i, target, &first, &last);
-        even = hash_compare(&list[i]->first, &first) == 0 && hash_compare(&list[i]->last, &last) == 0;
+        struct hash128 first = even_boundary(i, target, list[i], level);
+        even = hash_compare(&list[i]->first, &first) == 0;
     }
     free(list);
     return even;
 }
 
-static bool idle(const struct map_shard *s) { return s != NULL && s->reshard == 0 && s->opened; }
-
-/* Plans merges across borders that `target` shards do not have. Returns how many. */
-static unsigned plan_early_merges(const struct map_shard **list, unsigned n, uint32_t target,
-                                  struct reshard_step_plan *out, unsigned max)
+unsigned reshard_plan(const struct map_stream *s, uint32_t target, uint32_t partitions_max,
+                      unsigned level, struct reshard_step_plan *out, unsigned max)
 {
-    unsigned found = 0;
-    max = (unsigned)min_u64(max, 1 + n / EARLY_MERGE_SHARE);
-    for (unsigned i = 0; i + 1 < n && found < max; i++) {
-        const struct map_shard *a = list[i];
-        const struct map_shard *b = list[i + 1];
-        if (idle(a) && idle(b) &&
-            hash_range_of(&a->last, target) == hash_range_of(&b->first, target)) {
-            out[found++] =
-                (struct reshard_step_plan){.parents = {a->shard, b->shard}, .n_parents = 2};
-            i++;
-        }
-    }
-    return found;
-}
-
-unsigned reshard_plan(const struct map_stream *s, uint32_t target, struct reshard_step_plan *out, unsigned max)
-{
-    unsigned n;
-    unsigned found = 0;
-    unsigned splits = partition_chains_splits_allowed(s, target);
+    /* Only the end of a reshard ends the change. If the level has risen since the last one, the
+     * shards may count as even already, and are made exactly even. */
+    level = s->n_reshards == 0 && reshard_is_even(s, target, level) ? FEATURE_LEVEL_FIRST : level;
+    unsigned n, at = 0;
     const struct map_shard **list = open_in_order(s, &n);
-    for (unsigned i = 0; i < n && found < max; i++) {
-        const struct map_shard *a = list[i];
-        const struct map_shard *b = i + 1 < n ? list[i + 1] : NULL;
-        uint32_t from = hash_range_of(&a->first, target);
-        uint32_t to = hash_range_of(&a->last, target);
-        if (!idle(a) || (from != to && splits == 0)) {
-            continue;
+    struct hash128 *boundaries = xcalloc(target, sizeof *boundaries);
+    for (uint32_t i = 1; i < target; i++) {
+        struct hash128 first, last;
+        hash_range(i, target, &first, &last);
+        /* The first shard that is near the boundary, or after it. */
+        while (at + 1 < n && hash_to_position(&list[at]->first) < hash_to_position(&first) - UINT64_MAX) {
+            at++;
         }
-        if (from != to) {
-            splits--;
-            struct hash128 last;
-            out[found] = (struct reshard_step_plan){.parents = {a->shard}, .n_parents = 1};
-            hash_range((uint32_t)(((uint64_t)from + to + 1) / 2), target, &out[found].at, &last);
-            found++;
-        } else if (idle(b) && hash_range_of(&b->first, target) == from && hash_range_of(&b->last, target) == from) {
-            out[found++] = (struct reshard_step_plan){.parents = {a->shard, b->shard}, .n_parents = 2};
-            i++;
-        }
+        boundaries[i - 1] = even_boundary(i, target, list[at], level);
     }
-    if (found == 0 && s->n_reshards == 0) {
-        found = plan_early_merges(list, n, target, out, max);
-    }
+    unsigned pending = reshard_pending_splits(s);
+    unsigned room = STREAM_SHARDS_MAX - (unsigned)min_u64(n + pending, STREAM_SHARDS_MAX);
+    const struct reshard_goal goal = {
+        list, n, boundaries, target - 1,
+        (unsigned)min_u64(partition_chains_splits_allowed(s, partitions_max), room)};
+    unsigned found = reshard_steps(&goal, out, max);
+    free(boundaries);
     free(list);
     return found;
 }

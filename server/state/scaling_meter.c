@@ -5,15 +5,7 @@
 
 #include "proto/base.h"
 
-enum {
-    MINUTE_MS = 60000,
-    SETTLED_MS = 20000, /* the average load of a younger shard may be one burst or a backlog */
-    LASTING_MS = 1000,  /* shorter throttling splits nothing, unless it recurs */
-    GAP_MS = 3000,      /* a longer pause ends a period of throttling; a split takes less */
-    BACKLOG_MS = 60000, /* how long after throttling the retries show in average loads */
-    FAST_MS = 6000,     /* for this long after throttling began, splits do not wait */
-    SLOWDOWN = 4        /* later, they wait for the time since it began, divided by this */
-};
+enum { MINUTE_MS = 60000 };
 
 static void sample_minute(struct scaling_meter *m, const struct scaling_input *in, uint64_t now_ms)
 {
@@ -32,59 +24,36 @@ static void sample_minute(struct scaling_meter *m, const struct scaling_input *i
     }
 }
 
-/* A young shard counts as at most half full, so that it does not raise the target by itself. */
-static void sample_recent_load(struct scaling_meter *m, const struct scaling_input *in,
-                               uint64_t now_ms)
+/* The demand rises only during an overload, and while the children of its splits measure their
+ * load. It falls to the highest load of each cool-down. */
+static void sample_demand(struct scaling_meter *m, const struct scaling_input *in, uint64_t now_ms)
 {
-    uint64_t permille = 0;
     for (unsigned i = 0; i < in->n; i++) {
-        const struct scaling_shard *x = &in->shards[i];
-        uint64_t load = max_u64(x->accepted_bytes_per_s * 1000 / in->limits.bytes_per_s,
-                                x->accepted_records_per_s * 1000 / in->limits.records_per_s);
-        permille += x->observed_ms >= SETTLED_MS ? load : min_u64(load, 500);
-    }
-    uint32_t shards = (uint32_t)min_u64((permille + 999) / 1000, UINT32_MAX);
-    if (shards >= m->demand.shards || (now_ms - m->demand_ms) * in->scale >= SCALING_COOL_MS) {
-        m->demand.shards = shards;
-        m->demand_ms = now_ms;
-    }
-}
-
-/* The first splits follow each other at once. Later ones wait longer, because clients have built up
- * a backlog by then, which fills any number of new shards for a moment. */
-static void sample_throttling(struct scaling_meter *m, const struct scaling_input *in,
-                              uint64_t now_ms)
-{
-    uint64_t longest_ms = 0;
-    for (unsigned i = 0; i < in->n; i++) {
-        if (scaling_split_helps(&in->shards[i])) {
-            longest_ms = max_u64(longest_ms, in->shards[i].throttled_ms);
+        if (in->shards[i].overload_permille != 0) {
+            m->rises_until_ms = now_ms + SCALING_SPACING_MS / in->scale + 1;
         }
     }
-    uint64_t gap_ms = m->throttled_to_ms != 0 ? now_ms - m->throttled_to_ms : UINT64_MAX;
-    m->demand.backlog = longest_ms > 0 || gap_ms < BACKLOG_MS;
-    if (longest_ms == 0) {
-        return;
+    uint32_t shards = scaling_current_demand(in);
+    bool rises = shards > m->demand && now_ms < m->rises_until_ms;
+    m->highest = (uint32_t)max_u64(m->highest, shards);
+    if (rises || scaling_is_cool_down_over(in, now_ms - m->demand_ms)) {
+        m->demand = rises ? shards : (uint32_t)min_u64(m->demand, m->highest);
+        m->demand_ms = now_ms;
+        m->highest = 0;
     }
-    bool lasting = m->demand.split_after_ms != 0;
-    if (gap_ms > GAP_MS) {
-        m->throttled_from_ms = now_ms;
-        lasting = gap_ms <= SCALING_PERIOD_MAX_MS;
-    }
-    m->throttled_to_ms = now_ms;
-    uint64_t age_ms = now_ms - m->throttled_from_ms;
-    uint64_t wait_ms = age_ms > FAST_MS ? min_u64(age_ms / SLOWDOWN, SCALING_HOT_MS) : 0;
-    m->demand.split_after_ms = lasting || longest_ms >= LASTING_MS ? (uint32_t)wait_ms + 1 : 0;
 }
 
 void scaling_meter_sample(struct scaling_meter *m, const struct scaling_input *in, uint64_t now_ms)
 {
+    if (in->stream->on_demand && in->splits_paused) {
+        *m = (struct scaling_meter){0}; /* raised limits serve this load, so it needs no shards */
+        return;
+    }
     sample_minute(m, in, now_ms);
     if (in->stream->on_demand) {
-        sample_recent_load(m, in, now_ms);
-        sample_throttling(m, in, now_ms);
+        sample_demand(m, in, now_ms);
     } else {
-        m->demand = (struct scaling_demand){0};
+        m->demand = 0;
     }
 }
 

@@ -1,8 +1,5 @@
 /* scaling_meter.h: derives a stream's demand from the load of its shards over time. No I/O.
  *
- * Only accepted load counts, because a client may repeat a throttled record any number of times.
- * Throttling shows that the demand is higher, but not by how much.
- *
  * The controller's leader keeps a meter for each stream in memory. A new one is all zero. */
 #ifndef SLUICE_SCALING_METER_H
 #define SLUICE_SCALING_METER_H
@@ -12,10 +9,10 @@
 enum { SCALING_SUSTAINED_MINUTES = 5 };
 
 struct scaling_meter {
-    struct scaling_demand demand;
-    uint64_t demand_ms; /* when the load last reached demand.shards */
-    /* The stream's latest period of throttling. Both are 0 if there was none. */
-    uint64_t throttled_from_ms, throttled_to_ms;
+    uint32_t demand;    /* shards that the lasting load has filled lately */
+    uint64_t demand_ms; /* when that was last set */
+    uint32_t highest;   /* the most shards that the load has filled since then */
+    uint64_t rises_until_ms;
     uint64_t minute_ms, samples, bytes, records; /* the start and the sums of the current minute */
     struct scaling_peak minutes[SCALING_SUSTAINED_MINUTES]; /* average loads, newest first */
 };

@@ -80,6 +80,7 @@ level() {
 is_caught_up() { look "$1" && ! grep -qE '"(bytes|entries)_behind":[1-9]|"next":null' "$1"; }
 look_when_caught_up() { until_ok 120 is_caught_up "$1"; } # a restarted node's replicas lag at first
 is_unchanged() { look_when_caught_up "$work/after" && same_as "$work/before" "$work/after"; }
+describe() { "$sluice" -o json stream describe "$1" | jq "$2"; }
 has_flow() { "$sluice" get flow | cmp - "$work/flow"; }
 list_files() { find "$dir"/node-*/data -maxdepth 1 ! -name '*.new' -printf '%P\n' | sort -u; }
 read_logs() { released=$first_release missing "$dir"/node-*/data >/dev/null; }
@@ -92,6 +93,8 @@ did "$sluice" store set "$store" --local-hours 0 --passphrase-file "$work/passph
 did "$sluice" stream create topic
 did "$sluice" stream create table --cleanup compact --min-compaction-lag 0 --max-compaction-lag 1s
 did "$sluice" stream create flow
+did "$sluice" stream create thirds --shards 3
+[ "$old_level" -lt 16 ] || did "$sluice" stream create capped --mode on-demand --max-shards 7
 did "$sluice" stream create events
 did "$sluice" stream columns events 'round BIGINT'
 did "$sluice" connection create c --kind http --address "http://127.0.0.1:$ports_base/"
@@ -100,9 +103,9 @@ use 1
 list_files >"$work/files"
 
 # ---- under the hold ------------------------------------------------------------------------------
-held="$old_level true $(($(current_level) - old_level))" newer_entries=LEVEL_16
+held="$old_level true $(($(current_level) - old_level))" newer_entries="LEVEL_1[$((old_level - 9))-9]"
 if [ "$old_level" = 14 ]; then
-    newer_entries='LEVEL_1[56]|controller (109|11.)|codec '
+    newer_entries='LEVEL_1[5-9]|controller (109|11.)|codec '
     check "the health of the old nodes is unknown" exits 4 "$new/sluice" cluster check --stop 1
     check "with the reason" says 'A node runs a version that does not have this check'
     check "the old nodes cannot change a setting" \
@@ -117,8 +120,13 @@ if [ "$old_level" = 14 ]; then
     check "a request for level 15 is refused" exits 1 "$sluice" cluster config set rebalance false
     check "with the reason" says 'level 15, but the cluster is held at level 14'
 fi
-check "a long host name is refused" exits 1 "$sluice" node add 4 "$(printf 'n%059d' 0).test:4570"
-check "with the reason" says "level 16, but the cluster is held at level $old_level"
+if [ "$old_level" -lt 16 ]; then
+    check "a long host name is refused" exits 1 "$sluice" node add 4 "$(printf 'n%059d' 0).test:4570"
+    check "with the reason" says "level 16, but the cluster is held at level $old_level"
+fi
+did "$sluice" stream update thirds --shards 6 # the release must find this change finished
+check "a shard count is reached" until_prints 30 '"ACTIVE 6"' describe thirds '"\(.status) \(.open_shards)"'
+[ "$old_level" -lt 16 ] || check "a stream keeps its maximum" until_prints 5 7 describe capped .max_shards
 create_jobs 2
 head -c 9000000 /dev/urandom | base64 -w 4000 >"$work/flow" # enough for a shard's snapshot
 did "$sluice" put flow --key one "$work/flow"

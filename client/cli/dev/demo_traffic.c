@@ -10,8 +10,8 @@ enum {
     BASE_PER_S = 40,
     WAVE_MS = 5 * 60 * 1000, /* period of the light load's variation */
     INITIAL_SHARDS = 4,      /* of an on-demand stream */
-    /* 75% of the initial shards' limits: enough for a split, but without throttling */
-    BURST_PER_S = 3000,
+    /* twice the initial shards' limits, which their saved capacity absorbs until they are split */
+    BURST_PER_S = 8000,
     BURST_START_MS = 20000, /* leaves time to open the console */
     BURST_END_MS = 3 * 60 * 1000,
     CLIENTS = 5000

@@ -29,12 +29,12 @@ static json_t *shard_json(const Sluice__ShardLoad *s)
 {
     static const Sluice__ShardHeat none = SLUICE__SHARD_HEAT__INIT;
     const Sluice__ShardHeat *h = s->heat != NULL ? s->heat : &none;
-    return json_pack("{s:I, s:b, s:f, s:I, s:I, s:I, s:I, s:o}", "shard", (json_int_t)s->shard,
+    return json_pack("{s:I, s:b, s:f, s:I, s:I, s:I, s:I, s:o, s:I}", "shard", (json_int_t)s->shard,
                      "known", s->known, "load", h->load_permille / 1000.0, "bytes_per_s",
                      (json_int_t)h->bytes_per_s, "records_per_s", (json_int_t)h->records_per_s,
                      "refused_bytes_per_s", (json_int_t)h->refused_bytes_per_s,
                      "refused_records_per_s", (json_int_t)h->refused_records_per_s, "hot_keys",
-                     keys_json(h));
+                     keys_json(h), "overload_s", (json_int_t)h->overload_s);
 }
 
 /* Formats a hot key for display: its partition key if known, otherwise its hash key. */
@@ -110,7 +110,7 @@ static const char *reason_text(const Sluice__ScalingDecision *d)
 {
     switch (d->reason) {
     case SLUICE__SCALING_DECISION__REASON__HOT_SHARD:
-        return "it is near its limit";
+        return d->merge ? "the boundaries move to the load" : "it is near its limit";
     case SLUICE__SCALING_DECISION__REASON__CAPACITY:
         return "the stream needs more shards for its capacity";
     case SLUICE__SCALING_DECISION__REASON__MAXIMUM:
@@ -183,13 +183,16 @@ static json_t *explain_json(const Sluice__StreamLoadReply *r)
                                         "kib_per_s", (json_int_t)r->peaks[i]->kib_per_s,
                                         "records_per_s", (json_int_t)r->peaks[i]->records_per_s));
     }
-    return json_pack("{s:b, s:I, s:I, s:I, s:I, s:o, s:o, s:o, s:o, s:o, s:o}", "on_demand",
-                     r->on_demand, "capacity_mibps", (json_int_t)r->capacity_mibps, "wanted_shards",
-                     (json_int_t)r->wanted_shards, "open_shards", (json_int_t)r->n_shards,
-                     "warm_mibps", (json_int_t)r->warm_mibps, "shards", shards, "peaks", peaks,
-                     "decisions", decisions_json(r->decisions, r->n_decisions), "next",
+    return json_pack("{s:b, s:I, s:I, s:I, s:I, s:o, s:o, s:o, s:o, s:o, s:o, s:I, s:I}",
+                     "on_demand", r->on_demand, "capacity_mibps", (json_int_t)r->capacity_mibps,
+                     "wanted_shards", (json_int_t)r->wanted_shards, "open_shards",
+                     (json_int_t)r->n_shards, "warm_mibps", (json_int_t)r->warm_mibps, "shards",
+                     shards, "peaks", peaks, "decisions",
+                     decisions_json(r->decisions, r->n_decisions), "next",
                      decisions_json(r->next, r->n_next), "events", events_json(r), "max_shards",
-                     r->max_shards != 0 ? json_integer(r->max_shards) : json_null());
+                     r->max_shards != 0 ? json_integer(r->max_shards) : json_null(),
+                     "saved_capacity_s", (json_int_t)r->saved_capacity_s, "limit_percent",
+                     (json_int_t)max_u64(r->limit_percent, 100));
 }
 
 static void print_current_load(const Sluice__StreamLoadReply *r)
@@ -206,6 +209,25 @@ static void print_current_load(const Sluice__StreamLoadReply *r)
     printf("Current load: %.1f MiB/s and %llu records/s on %zu open shards",
            (double)bytes / 1048576, (unsigned long long)records, r->n_shards);
     printf(refused > 0 ? "; %llu records/s are throttled.\n" : ".\n", (unsigned long long)refused);
+}
+
+static void print_saved_capacity(const Sluice__StreamLoadReply *r)
+{
+    unsigned overloaded = 0;
+    uint32_t most_s = 0;
+    for (size_t i = 0; i < r->n_shards; i++) {
+        const Sluice__ShardHeat *h = r->shards[i]->heat;
+        overloaded += h != NULL && h->overload_permille != 0;
+        most_s = (uint32_t)max_u64(most_s, h != NULL ? h->overload_s : 0);
+    }
+    if (r->saved_capacity_s == 0) {
+        return;
+    }
+    printf("Each shard saves up to %u s of unused capacity for bursts.\n", r->saved_capacity_s);
+    if (overloaded > 0 && r->limit_percent <= 100) {
+        printf("Shards above their limit: %u. The busiest has used %u s of its saved capacity.\n",
+               overloaded, (unsigned)min_u64(most_s, r->saved_capacity_s));
+    }
 }
 
 static void print_hot_keys(const Sluice__StreamLoadReply *r)
@@ -327,6 +349,7 @@ static int run_explain(struct cli *c)
                c->words[0], r->n_shards);
     }
     print_current_load(r);
+    print_saved_capacity(r);
     print_hot_keys(r);
     if (r->n_decisions + r->n_events > 0) {
         printf("Recent changes:\n");
@@ -340,6 +363,10 @@ static int run_explain(struct cli *c)
         if (r->paused_until_ms != 0) {
             cli_time_text(r->paused_until_ms, until);
             printf("Scaling is paused until %s because of Kafka writes.\n", until);
+            if (r->limit_percent > 100) {
+                printf("Meanwhile, each shard has %.4g times the usual limits.\n",
+                       r->limit_percent / 100.0);
+            }
             if (is_warm_up_waiting(r)) {
                 printf("The warm throughput of %u MiB/s waits for the end of the pause, because "
                        "new shards would move keys. To accept that, add Kafka partitions.\n",

@@ -151,5 +151,6 @@ void kinesis_UpdateShardCount(struct call *c)
     m.name = (char *)s->name;
     m.kind = SLUICE__STREAM_RESHARD__KIND__COUNT;
     m.target = n->target;
+    m.split_first = true;
     call_native(c, FRAME_STREAM_RESHARD, &m.base, count_begun);
 }

@@ -111,6 +111,7 @@ void kinesis_UpdateStreamWarmThroughput(struct call *c)
     }
     Sluice__StreamUpdate m = SLUICE__STREAM_UPDATE__INIT;
     m.warm = true;
+    m.release_capacity = true;
     if (call_warm(c, true, &m.warm_mibps)) {
         update(c, s, &m, warmed);
     }

@@ -20,6 +20,12 @@ void heat_fill_reply(const struct replica_heat *h, Sluice__ShardHeat *m, Sluice_
     m->full = h->full;
     m->throttled_ms = h->throttled_ms;
     m->busy_ago_ms = h->busy_ago_ms;
+    m->overload_permille = h->overload_permille;
+    m->overload_s = h->overload_s;
+    m->kafka_records_per_s = h->kafka_records_per_s;
+    if (h->has_cuts) {
+        m->cuts = (ProtobufCBinaryData){sizeof h->cuts, (uint8_t *)(uintptr_t)h->cuts};
+    }
     if (h->has_half) {
         m->half = (ProtobufCBinaryData){.len = 16, .data = (uint8_t *)(uintptr_t)h->half.b};
     }
@@ -45,8 +51,15 @@ void heat_take(const Sluice__ShardHeat *m, struct replica_heat *h)
                                .rest_permille = m->rest_permille,
                                .throttled_ms = m->throttled_ms,
                                .busy_ago_ms = m->busy_ago_ms,
+                               .overload_permille = m->overload_permille,
+                               .overload_s = m->overload_s,
+                               .kafka_records_per_s = m->kafka_records_per_s,
+                               .has_cuts = m->cuts.len == sizeof h->cuts,
                                .has_half = m->half.len == 16,
                                .full = m->full};
+    if (h->has_cuts) {
+        memcpy(h->cuts, m->cuts.data, sizeof h->cuts);
+    }
     if (h->has_half) {
         memcpy(h->half.b, m->half.data, 16);
     }

@@ -93,6 +93,8 @@ static void add_plan(const struct controller *c, const struct scaling_input *in,
     x->reply.warm_mibps = in->warm_mibps;
     x->reply.today = in->today;
     x->reply.time_scale = in->scale;
+    x->reply.saved_capacity_s = in->saved_s;
+    x->reply.limit_percent = map_scaling_limit_percent(in->stream, x->reply.now_ms);
     x->reply.split_middle = scaling_at_middle(c);
     for (unsigned i = 0; i < plan->n_steps; i++) {
         const struct scaling_step *step = &plan->steps[i];
@@ -201,10 +203,12 @@ static void collect_stream_stats(const struct controller *c, const struct map_st
         scaling_look_at(c, s->open[i], &is);
         out->hot_keys += scaling_held_by_key(&is);
         out->bytes_per_s += is.accepted_bytes_per_s;
-        out->records_per_s += is.accepted_records_per_s;
         const struct actual_group *a = actual_group(c, s->open[i]->group);
         if (group_led(c, a) && a->heat != NULL) {
-            out->throttled_per_s += a->heat->refused_records_per_s;
+            const struct replica_heat *h = a->heat;
+            out->records_per_s +=
+                h->records_per_s - min_u64(h->records_per_s, h->refused_records_per_s);
+            out->throttled_per_s += h->refused_records_per_s;
         }
     }
     const struct stream_events *events = stream_events(&c->rec.events, s);

@@ -175,6 +175,7 @@ void lead_reshard(struct call *call)
     if (!before && code == SLUICE_E_OK) {
         memcpy(e.request_id, m->request_id.data, 16);
         memcpy(e.stream_id, s->id, 16);
+        scaling_note_target(c, m, s);
         if (e.kind == CONTROLLER_RESHARD_BEGIN) {
             if (!reshard_place(c, s, &e)) {
                 code = SLUICE_E_NOT_READY;

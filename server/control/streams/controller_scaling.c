@@ -1,7 +1,8 @@
-/* controller_scaling.c: refuses requests for a number of shards that a stream would not get or
- * keep. */
+/* controller_scaling.c: the rules for requests that change a stream's number of shards. */
+#include "server/control/streams/stream_events.h"
 #include "server/control/streams/streams_impl.h"
 #include "server/control/streams/write_notice.h"
+#include "server/state/reshard_plan.h"
 #include "server/state/stream_quota.h"
 
 /* A Kafka producer's next write to an idle partition would split a shard again. */
@@ -16,6 +17,31 @@ int scaling_check_shrinking(struct controller *c, const struct map_stream *s, ui
                     "stream %.64s cannot have %u shards: Kafka producers have written to it in the "
                     "last hour, and need a shard for each of its %u partitions",
                     s->name, target, s->n_partitions);
+}
+
+void scaling_note_target(struct controller *c, const Sluice__StreamReshard *m,
+                         const struct map_stream *s)
+{
+    uint32_t most = (uint32_t)max_u64(m->target, s->n_open);
+    bool has_kafka_producers = write_notice_pause_end_ms(s, false) != 0;
+    stream_events_get_or_create(&c->rec.events, s)->partitions_max =
+        m->split_first && !has_kafka_producers ? most + 1 + most / RESHARD_SHARDS_PER_SPARE : 0;
+}
+
+/* A new leader does not know how the count was requested. It goes on with the partitions that the
+ * stream has by then. */
+uint32_t scaling_partitions_max(const struct controller *c, const struct map_stream *s)
+{
+    const struct stream_events *x = stream_events(&c->rec.events, s);
+    return (uint32_t)max_u64(s->target, x != NULL ? x->partitions_max : 0);
+}
+
+bool scaling_releases_capacity(const struct controller *c, const Sluice__StreamUpdate *m,
+                               const struct map_stream *s)
+{
+    return m->reset_peak ||
+           (m->warm && m->release_capacity && c->map->level >= FEATURE_LEVEL_SCALING_LIMITS &&
+            scaling_warm_shards(settings_write_limits(c->settings), m->warm_mibps) <= s->n_open);
 }
 
 static int check_warm_growth(struct controller *c, const struct map_stream *s, uint64_t shards,

@@ -62,7 +62,8 @@ static bool may_go_without(struct controller *c, const struct map_stream *s,
             return true;
         }
     }
-    return (slow || !node_up(c, node)) && out_of_patience(c, x, DEAD_MS);
+    return node_down_ms(c, node) >= DEAD_MS ||
+           ((slow || !node_up(c, node)) && out_of_patience(c, x, DEAD_MS));
 }
 
 /* Each member of the children has taken an entry, so its log is there. A child whose members did not all begin has less left to lose than its parent had: one disk, and
@@ -140,7 +141,8 @@ static void go_forward(struct controller *c, const struct map_stream *s, const s
 static void scale(struct controller *c, const struct map_stream *s)
 {
     struct reshard_step_plan plan[BEGINS_MAX];
-    unsigned n = reshard_plan(s, s->target, plan, (unsigned)min_u64(BEGINS_MAX, RESHARDS_MAX - s->n_reshards));
+    unsigned n = reshard_plan(s, s->target, scaling_partitions_max(c, s), c->map->level, plan,
+                              (unsigned)min_u64(BEGINS_MAX, RESHARDS_MAX - s->n_reshards));
     for (unsigned i = 0; i < n; i++) {
         struct controller_entry e = {.kind = CONTROLLER_RESHARD_BEGIN,
                                      .n_parents = plan[i].n_parents,

@@ -18,7 +18,8 @@
 enum {
     DAY_MS = 86400000,
     PROVISIONED_SAMPLE_MS = 4000,
-    CLOSED_MAX = 2000, /* merges stop once a stream has this many closed shards */
+    FULL_PERMILLE = 900, /* of the limit: the least average load of a shard that stays full */
+    CLOSED_MAX = 2000,   /* merges stop once a stream has this many closed shards */
     /* merges stop once the cluster has this percentage of its maximum number of shards */
     CLUSTER_CLOSED_PERCENT = 75
 };
@@ -30,6 +31,14 @@ bool scaling_at_middle(const struct controller *c)
     return strcmp(c->settings->scaling_border, "middle") == 0;
 }
 
+/* A Kafka producer that is slowed down offers no more than the limit, and a node of a version
+ * before 0.5.0 measures no overload. Their shards are overloaded if they stay full. */
+static bool stays_full(const struct replica_heat *h)
+{
+    return h->full && h->throttled_ms >= OVERLOAD_LASTING_S * 1000 &&
+           h->load_permille >= FULL_PERMILLE;
+}
+
 void scaling_look_at(const struct controller *c, const struct map_shard *s,
                      struct scaling_shard *out)
 {
@@ -39,7 +48,6 @@ void scaling_look_at(const struct controller *c, const struct map_shard *s,
         return;
     }
     uint64_t now = controller_now(c);
-    out->busy_ago_ms = a->busy_ago_ms != 0 ? a->busy_ago_ms + (now - a->busy_seen_ms) : 0;
     const struct replica_heat *h = a->heat;
     if (h == NULL) {
         out->observed_ms = now - a->since_ms;
@@ -47,15 +55,20 @@ void scaling_look_at(const struct controller *c, const struct map_shard *s,
     }
     out->observed_ms = h->observed_ms + (now - a->heat_ms);
     out->load_permille = h->load_permille;
-    out->full = h->full;
-    out->throttled_ms = h->throttled_ms;
+    out->throttling = h->throttled_ms != 0;
+    out->overload_permille = h->overload_permille == 0 && stays_full(h)
+                                 ? (uint32_t)max_u64(h->load_permille, SCALING_LIMIT_PERMILLE)
+                                 : h->overload_permille;
+    out->overload_s = h->overload_s;
     out->accepted_bytes_per_s = h->bytes_per_s - min_u64(h->bytes_per_s, h->refused_bytes_per_s);
     out->accepted_records_per_s =
-        h->records_per_s - min_u64(h->records_per_s, h->refused_records_per_s);
+        h->records_per_s -
+        min_u64(h->records_per_s, h->refused_records_per_s + h->kafka_records_per_s);
     out->rest_permille = h->rest_permille;
     out->key_permille = h->n_keys > 0 ? h->keys[0].permille : 0;
     if (!scaling_at_middle(c)) {
-        out->half = h->half;
+        out->n_cuts = h->has_cuts ? HEAT_REPORTED_CUTS : h->has_half;
+        memcpy(out->cuts, h->has_cuts ? h->cuts : &h->half, out->n_cuts * sizeof *out->cuts);
     }
 }
 
@@ -91,6 +104,7 @@ static void collect_input(struct controller *c, const struct map_stream *s,
     uint64_t split_ms = s->scaling != NULL ? s->scaling->split_ms : 0;
     *in = (struct scaling_input){.stream = s,
                                  .limits = settings_write_limits(c->settings),
+                                 .saved_s = (uint32_t)c->settings->saved_capacity_s,
                                  .shards = shards,
                                  .n = s->n_open,
                                  .peaks = s->scaling != NULL ? s->scaling->peaks : NULL,
@@ -114,9 +128,12 @@ static void compute_plan(struct controller *c, struct scaling_input *in, struct 
     const struct stream_events *x = stream_events(&c->rec.events, s);
     if (x != NULL) {
         in->demand = x->meter.demand;
+        in->move = x->move;
     }
     scaling_plan(in, plan);
-    if (plan->n_steps > 0 && quota_state_any(c->map->access)) { /* counting shards takes time */
+    bool changes = plan->n_steps > 0 || in->move.boundaries != NULL;
+    if (changes && quota_state_any(c->map->access)) { /* counting shards takes time */
+        free(plan->move.boundaries);
         in->shards_max = get_shard_limit(c, s);
         scaling_plan(in, plan);
     }
@@ -133,6 +150,8 @@ bool scaling_look(struct controller *c, const struct map_stream *s, struct scali
     }
     collect_input(c, s, in);
     compute_plan(c, in, plan);
+    free(plan->move.boundaries);
+    plan->move = (struct scaling_move){0};
     return true;
 }
 
@@ -202,7 +221,7 @@ static void report_capacity(struct controller *c, const struct map_stream *s, ui
 static bool propose_scaling_step(struct controller *c, const struct map_stream *s,
                                  const struct scaling_step *step)
 {
-    static const char *const reasons[] = {"a shard is near its limit", "the stream needs capacity",
+    static const char *const reasons[] = {"a shard is above its limit", "the stream needs capacity",
                                           "adjacent shards are idle",
                                           "the stream is above its maximum"};
     struct controller_entry e = {.kind = CONTROLLER_SCALE,
@@ -221,11 +240,19 @@ static bool propose_scaling_step(struct controller *c, const struct map_stream *
     return begun;
 }
 
+static void keep_move(struct controller *c, const struct map_stream *s, struct scaling_move move)
+{
+    struct stream_events *x = stream_events_get_or_create(&c->rec.events, s);
+    free(x->move.boundaries);
+    x->move = move;
+}
+
 static void scale_stream(struct controller *c, struct scaling_input *in)
 {
     const struct map_stream *s = in->stream;
     struct scaling_plan plan;
     compute_plan(c, in, &plan);
+    keep_move(c, s, plan.move);
     report_capacity(c, s, plan.capacity);
     report_hot_keys(c, in);
     unsigned begun = 0;
@@ -251,6 +278,8 @@ void reconcile_scaling(struct controller *c, const struct map_stream *s)
     measure_demand(c, &in); /* also for provisioned streams, which may become on-demand later */
     if (s->on_demand && s->status == STREAM_ACTIVE) {
         scale_stream(c, &in);
+    } else {
+        keep_move(c, s, (struct scaling_move){0});
     }
     free((void *)(uintptr_t)in.shards);
 }

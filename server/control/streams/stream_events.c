@@ -104,6 +104,7 @@ void stream_events_forget(struct id_table *all, const struct cluster_map *map)
         if (x != NULL && (map == NULL || cluster_map_stream_by_id(map, x->stream) == NULL)) {
             /* removal may move another entry into this slot */
             id_table_take(all, all->slots[i].id);
+            free(x->move.boundaries);
             free(x->last);
             free(x);
         } else {

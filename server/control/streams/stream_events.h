@@ -42,6 +42,8 @@ struct stream_events {
     unsigned n;
     struct log_limit hot_keys;
     struct scaling_meter meter;
+    struct scaling_move move;
+    uint32_t partitions_max; /* on the way to the last requested shard count; 0: that count */
 };
 
 /* Returns the events of a stream, or NULL if there are none. */

@@ -58,6 +58,9 @@ void reconcile_scaling(struct controller *c, const struct map_stream *s);
  * maximum. */
 int scaling_check_update(struct controller *c, const Sluice__StreamUpdate *m,
                          const struct map_stream *s, char err[ERR_MAX]);
+/* Returns true if the update discards the stream's peak. */
+bool scaling_releases_capacity(const struct controller *c, const Sluice__StreamUpdate *m,
+                               const struct map_stream *s);
 /* Discards the leader's measurements, which would restore a peak that is being reset. */
 void scaling_reset_meter(struct controller *c, const struct map_stream *s);
 /* Serves STREAM_LOAD. */

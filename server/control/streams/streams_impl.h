@@ -19,6 +19,11 @@ void scaling_look_at(const struct controller *c, const struct map_shard *s,
 bool scaling_look(struct controller *c, const struct map_stream *s, struct scaling_input *in,
                   struct scaling_plan *plan);
 
+/* Notes how a shard count was requested, for scaling_partitions_max(). */
+void scaling_note_target(struct controller *c, const Sluice__StreamReshard *m,
+                         const struct map_stream *s);
+/* Returns the number of Kafka partitions that the stream may get on the way to its target. */
+uint32_t scaling_partitions_max(const struct controller *c, const struct map_stream *s);
 /* Returns 0, or an error code and `err` if Kafka producers need more than `target` shards. */
 int scaling_check_shrinking(struct controller *c, const struct map_stream *s, uint32_t target,
                             char err[ERR_MAX]);

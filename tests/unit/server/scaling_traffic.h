@@ -6,14 +6,17 @@
 #include <math.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <string.h>
 
 #include "proto/base.h"
 #include "proto/batch.h"
+#include "proto/util/lower_bound.h"
 
 enum {
     TICK_MS = 100,
     SHARD_RATE = 100, /* records per second */
     BATCH_SIZE = 25,
+    LARGE_PERCENT = 86,
     SHARDS_MAX = 1024,
     BACKLOG_MAX = 100000,
     BACKFILL_WINDOW = 30 * SHARD_RATE,
@@ -31,24 +34,30 @@ struct traffic_pattern {
     unsigned day_s;    /* the rate follows a sine wave, between a tenth and all of `rate` */
     bool skewed;       /* 80 % of the records are in 1/64 of the hash keys */
     bool retries;      /* after 0.1 to 1 s; otherwise a refused record is dropped */
-    unsigned settle_s; /* refusals count from then on; 0: after a minute */
+    bool large;        /* each record takes LARGE_PERCENT of a shard's limit on bytes */
+    unsigned max_shards;
+    /* With saved capacity, nothing is refused. Without it, refusals count from this time on, or the
+     * pattern is not run if it is 0. */
+    unsigned settle_s;
 };
 
 static const struct traffic_pattern traffic_patterns[] = {
-    {"light", 2, .rate = 1.5},
-    {"steady", 10, .rate = 10},
-    {"spike", 40, .rate = 40},
-    {"retries", 10, .rate = 10, .retries = true},
+    {"light", 2, .rate = 1.5, .settle_s = 1},
+    {"steady", 10, .rate = 10, .settle_s = 60},
+    {"spike", 40, .rate = 40, .settle_s = 60},
     {"daily", 10, .rate = 10, .day_s = 1440},
-    {"skew", 10, .rate = 10, .skewed = true},
-    {"hot-key", 5, .rate = 3, .hot_key = 3},
-    {"bursts-5s", 10, .rate = 10, .period_s = 5},
-    {"bursts-5s-retries", 10, .rate = 10, .period_s = 5, .retries = true},
-    {"bursts-15s", 10, .rate = 10, .period_s = 15},
-    {"bursts-1m", 10, .rate = 10, .period_s = 60, .settle_s = 3 * 60},
-    {"bursts-10m", 10, .rate = 10, .period_s = 600, .settle_s = 3 * 600},
-    {"bursts-1h", 10, .rate = 10, .period_s = 3600, .settle_s = 4 * 3600},
-    {"backfill", 4, .backfill = 1000, .retries = true},
+    {"skew", 10, .rate = 10, .skewed = true, .settle_s = 90},
+    {"hot-key", 5, .rate = 3, .hot_key = 3, .settle_s = 90},
+    {"moving-key", 5, .rate = 3, .hot_key = 3, .key_s = 200},
+    {"large-records", 4, .rate = 3.44, .large = true},
+    {"large-spike", 40, .rate = 39.56, .large = true},
+    {"maximum", 6, .rate = 5.5, .skewed = true, .max_shards = 8, .settle_s = 200},
+    {"bursts-5s", 10, .rate = 50, .period_s = 5},
+    {"bursts-15s", 10, .rate = 150, .period_s = 15},
+    {"bursts-1m", 10, .rate = 600, .period_s = 60},
+    {"fitting-bursts-1m", 3, .rate = 180, .period_s = 60},
+    {"fitting-bursts-10m", 2, .rate = 900, .period_s = 600},
+    {"backfill", 2, .backfill = 1000, .retries = true},
 };
 
 struct traffic_record {
@@ -65,6 +74,8 @@ struct traffic_batch {
 struct traffic_source {
     struct traffic_pattern pattern;
     uint64_t random, now_ms, key_offset;
+    bool saves;  /* the shards save capacity */
+    double owed; /* the fraction of a record that the last tick has left */
     /* The caller sets the first keys of the open shards before each tick. */
     struct hash128 firsts[SHARDS_MAX];
     unsigned n_shards;
@@ -94,6 +105,11 @@ static inline void traffic_create(struct traffic_source *t, double count, bool h
 {
     if (hot && t->pattern.key_s != 0 && t->now_ms % (t->pattern.key_s * 1000ull) == 0) {
         t->key_offset = traffic_random(t);
+    }
+    if (t->pattern.large && !hot) {
+        t->owed += count / LARGE_PERCENT;
+        count = floor(t->owed);
+        t->owed -= count;
     }
     for (unsigned i = 0; i < count; i++, t->created++) {
         uint64_t high = hot ? UINT64_MAX / 3 + t->key_offset : traffic_random(t);
@@ -142,12 +158,10 @@ static inline void traffic_tick(struct traffic_source *t)
             traffic_enqueue(t, r);
             continue;
         }
-        unsigned at = t->n_shards - 1;
-        while (r.key.b[0] < t->firsts[at].b[0] || hash_compare(&r.key, &t->firsts[at]) < 0) {
-            at--;
-        }
+        unsigned at = (unsigned)LOWER_BOUND(k, t->n_shards - 1,
+                                            memcmp(&t->firsts[k + 1], &r.key, sizeof r.key) <= 0);
         t->open[at].records[t->open[at].n++] = r;
-        if (t->open[at].n == BATCH_SIZE) {
+        if (t->open[at].n == (t->pattern.large ? 1 : BATCH_SIZE)) {
             traffic_flush(t, at);
         }
     }
@@ -163,7 +177,7 @@ enum traffic_outcome { BATCH_ACCEPTED, BATCH_THROTTLED, BATCH_MISDIRECTED };
 static inline void traffic_settle(struct traffic_source *t, const struct traffic_batch *b,
                                   enum traffic_outcome outcome)
 {
-    bool settled = t->now_ms >= 1000 * max_u64(t->pattern.settle_s, 60);
+    bool settled = t->saves || t->now_ms >= 1000ull * t->pattern.settle_s;
     uint64_t retry_ms = t->now_ms + traffic_random(t) % 900;
     t->in_flight -= b->n;
     for (unsigned i = 0; i < b->n; i++) {
@@ -184,21 +198,20 @@ static inline void traffic_settle(struct traffic_source *t, const struct traffic
     }
 }
 
-/* Prints the results. Returns true if under 1 % was refused, with at most three times the shards
- * needed. Retries of a backlog may add shards for a while, and a backfill must only end. */
+/* Prints the results. Returns true if the stream had at most three times the shards needed, and
+ * refused nothing. Without saved capacity, it may refuse 1 % once it has settled. */
 static inline bool traffic_report(const struct traffic_source *t)
 {
     const struct traffic_pattern *p = &t->pattern;
     double percent = 100.0 * (double)t->refused / (double)max_u64(t->counted, 1);
-    printf("%-17s shards: %2u needed, %3u at most, %3u at the end; refused: %5.2f %%, "
+    printf("%-18s shards: %2u needed, %3u at most, %3u at the end; refused: %5.2f %%, "
            "%6llu in all, until %.1f s\n",
            p->name, p->needed, t->most_shards, t->n_shards, percent,
            (unsigned long long)t->refused_in_all, (double)t->last_refusal_ms / 1000);
     fflush(stdout);
-    if (p->backfill > 0) {
-        return traffic_count_due(t) == 0 && t->n_waiting == 0;
-    }
-    return t->counted > 0 && percent < 1 && t->most_shards <= 3 * p->needed;
+    return t->counted > 0 && (t->saves ? t->refused == 0 : percent < 1) &&
+           t->most_shards <= (p->max_shards != 0 ? p->max_shards : 3 * p->needed) &&
+           (p->backfill == 0 || (traffic_count_due(t) == 0 && t->n_waiting == 0));
 }
 
 #endif

@@ -70,7 +70,7 @@ static bool add_batch(struct heat *h, uint64_t now_ms, const struct batch_draw *
         to->n = n;
         memcpy(to->draws, draws, n * sizeof *draws);
     }
-    heat_add(h, &batch);
+    heat_add(h, &batch, false);
     return to != NULL;
 }
 

@@ -1,4 +1,5 @@
 /* Tests Kafka's partitions and topic settings in the controller's machine. SEEDS=n runs more. */
+#include <math.h>
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -12,6 +13,7 @@
 #include "server/state/map_partitions.h"
 #include "server/state/reshard_plan.h"
 #include "server/state/restore_image.h"
+#include "server/state/scaling_load.h"
 #include "server_machine_fixture.h"
 #include "tests/unit/golden.h"
 
@@ -53,7 +55,7 @@ static int apply_entry(struct partition_world *w, struct controller_entry e)
     struct controller_result r;
     memset(e.stream_id, 1, sizeof e.stream_id);
     e.replicas = 1;
-    e.placement = placement;
+    e.placement = e.placement != NULL ? e.placement : placement;
     controller_entry_encode(&e, &out);
     assert_int_equal(controller_machine_apply(w->machine, ++w->index, out.data, out.len, &r), 0);
     out_free(&out);
@@ -374,7 +376,8 @@ static void change_shard_count(struct partition_world *w, uint32_t target)
     assert_int_equal(APPLY(w, RESHARD_TARGET, .target = target), 0);
     for (unsigned steps = 0; w->stream->status != STREAM_ACTIVE; steps++) {
         struct reshard_step_plan plan[4];
-        unsigned n = reshard_plan(w->stream, target, plan, ARRAY_LEN(plan));
+        unsigned n =
+            reshard_plan(w->stream, target, target, FEATURE_LEVEL_KAFKA, plan, ARRAY_LEN(plan));
         assert_true(steps < 10000 && n + w->stream->n_reshards > 0);
         for (unsigned i = 0; i < n; i++) {
             assert_int_equal(APPLY(w, RESHARD_BEGIN, .n_parents = plan[i].n_parents,
@@ -384,7 +387,7 @@ static void change_shard_count(struct partition_world *w, uint32_t target)
         }
         advance_reshard(w);
     }
-    assert_true(reshard_is_even(w->stream, target));
+    assert_true(reshard_is_even(w->stream, target, FEATURE_LEVEL_KAFKA));
     assert_int_equal(w->stream->n_partitions, partitions);
 }
 
@@ -404,6 +407,118 @@ static void a_shard_count_adds_no_partition_beyond_it(void **state)
             unsigned n = w.stream->n_open;
             change_shard_count(&w, (n + 1) / 2 + draw(&w, n + 1));
         }
+        close_world(&w);
+    }
+}
+
+struct count_change {
+    unsigned generations, new_shards, partitions;
+    double widest; /* relative to the old or the new shards, whichever are wider */
+};
+
+static void open_even_stream(struct partition_world *w, uint32_t shards, unsigned level)
+{
+    static uint32_t placement[SHARDS_MAX];
+    for (uint32_t i = 0; i < shards; i++) {
+        placement[i] = 1;
+    }
+    *w = (struct partition_world){.machine = controller_machine_new(), .random = shards};
+    APPLY(w, INIT, .nodes = &(struct map_node){.id = 1}, .n_nodes = 1, .n_voters = 1);
+    APPLY(w, LEVEL, .level = level);
+    APPLY(w, STREAM_CREATE, .account = "000000000000", .name = "s", .shards = shards,
+          .retention_hours = 24, .placement = placement);
+    assert_int_equal(APPLY(w, STREAM_ACTIVE, .done = false), 0);
+}
+
+/* Begins the steps that are planned, and lets a random reshard advance. */
+static void step_toward_target(struct partition_world *w, uint32_t partitions_max)
+{
+    struct reshard_step_plan plan[16];
+    uint32_t target = w->stream->target;
+    unsigned n = reshard_plan(w->stream, target, partitions_max, w->map->level, plan,
+                              (unsigned)min_u64(16, RESHARDS_MAX - w->stream->n_reshards));
+    assert_true(n + w->stream->n_reshards > 0);
+    for (unsigned i = 0; i < n; i++) {
+        assert_int_equal(APPLY(w, RESHARD_BEGIN, .n_parents = plan[i].n_parents,
+                               .parents = {plan[i].parents[0], plan[i].parents[1]},
+                               .at = plan[i].at, .target = target),
+                         0);
+    }
+    advance_reshard(w);
+}
+
+static struct count_change measure_count_change(uint32_t from, uint32_t to, uint32_t spares)
+{
+    static struct partition_world w;
+    open_even_stream(&w, from, FEATURE_LEVEL_NEAR_BOUNDARIES);
+    assert_int_equal(APPLY(&w, RESHARD_TARGET, .target = to), 0);
+    while (w.stream->status != STREAM_ACTIVE) {
+        step_toward_target(&w, (uint32_t)max_u64(from, to) + spares);
+    }
+    const struct map_stream *s = w.stream;
+    struct count_change change = {0, s->n_shards - from, s->n_partitions, 0};
+    unsigned *generations = xcalloc(s->next_shard, sizeof *generations);
+    for (const struct map_shard *m = s->shards; m < s->shards + s->n_shards; m++) {
+        for (unsigned i = 0; i < m->n_parents; i++) {
+            generations[m->shard] =
+                (unsigned)max_u64(generations[m->shard], generations[m->parents[i]] + 1);
+        }
+        change.generations = (unsigned)max_u64(change.generations, generations[m->shard]);
+        double width = scaling_load_width(&(struct scaling_shard){.shard = m});
+        change.widest = fmax(change.widest, width * (double)min_u64(from, to));
+    }
+    assert_int_equal(s->n_open, to);
+    free(generations);
+    close_world(&w);
+    return change;
+}
+
+static void check_count_change(uint32_t from, uint32_t to)
+{
+    struct count_change spare = measure_count_change(from, to, 1);
+    struct count_change strict = measure_count_change(from, to, 0);
+    bool direct = from == 2 * to || to == 2 * from;
+    bool right = spare.generations <= (direct ? 1 : 3) && spare.widest < 1.001 &&
+                 spare.partitions <= max_u64(from, to) + !direct &&
+                 strict.generations <= (direct ? 1 : 4) && strict.widest < 2.001 &&
+                 strict.partitions == max_u64(from, to) &&
+                 (!direct || (spare.new_shards == to && strict.new_shards == to));
+    if (!right) {
+        fail_msg("from %u to %u: %u and %u generations, widths %.2f and %.2f", from, to,
+                 spare.generations, strict.generations, spare.widest, strict.widest);
+    }
+}
+
+static void a_shard_count_takes_few_generations(void **state)
+{
+    (void)state;
+    for (uint32_t from = 1; from <= 16; from++) {
+        for (uint32_t to = (from + 1) / 2; to <= 2 * from; to++) {
+            check_count_change(from, to);
+        }
+    }
+    check_count_change(30, 31);
+    check_count_change(120, 130);
+    check_count_change(130, 120);
+    assert_int_equal(measure_count_change(12, 13, 1).generations, 2);
+}
+
+/* Below the level, the machine of an older node would wait for exact boundaries. */
+static void a_shard_count_is_reached_while_the_level_rises(void **state)
+{
+    (void)state;
+    static struct partition_world w;
+    for (unsigned rise = 0; rise < 60; rise++) {
+        open_even_stream(&w, 3, FEATURE_LEVEL_NEAR_BOUNDARIES - 1);
+        assert_int_equal(APPLY(&w, RESHARD_TARGET, .target = 6), 0);
+        unsigned step = 0;
+        for (; w.stream->status != STREAM_ACTIVE; step++) {
+            if (step == rise) {
+                APPLY(&w, LEVEL, .level = FEATURE_LEVEL_NEAR_BOUNDARIES);
+            }
+            step_toward_target(&w, 6);
+        }
+        assert_true(reshard_is_even(w.stream, 6, w.map->level));
         close_world(&w);
     }
 }
@@ -468,6 +583,8 @@ int main(void)
         cmocka_unit_test(tables_fill_the_cluster_as_other_streams_do),
         cmocka_unit_test(an_offset_names_one_record_forever),
         cmocka_unit_test(a_shard_count_adds_no_partition_beyond_it),
+        cmocka_unit_test(a_shard_count_takes_few_generations),
+        cmocka_unit_test(a_shard_count_is_reached_while_the_level_rises),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -314,12 +314,12 @@ static void scale(struct world *w, uint32_t to)
         const struct map_stream *s = look(w, &map);
         if (s->status == STREAM_ACTIVE) {
             assert_int_equal(s->n_open, to);
-            assert_true(reshard_is_even(s, to));
+            assert_true(reshard_is_even(s, to, FEATURE_LEVEL_FIRST));
             cluster_map_unref(map);
             break;
         }
         struct reshard_step_plan plan[RESHARDS_MAX];
-        unsigned n = reshard_plan(s, to, plan, ARRAY_LEN(plan));
+        unsigned n = reshard_plan(s, to, to, FEATURE_LEVEL_FIRST, plan, ARRAY_LEN(plan));
         assert_true(n > 0);
         cluster_map_unref(map);
         for (unsigned i = 0; i < n; i++) {

@@ -1,5 +1,7 @@
 /* Tests the scaling plan of an on-demand stream: splits at the load's midpoint, capacity,
- * conservative merges, and no useless splits. A small model applies each plan immediately. */
+ * conservative merges, and no useless splits. A small model applies each plan immediately. Its
+ * shards save no capacity. */
+#include <math.h>
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -12,7 +14,7 @@
 #include "proto/base.h"
 #include "server/state/scaling_plan.h"
 
-enum { SHARDS = 512, KEYS = 2000, MIB = 1 << 20 };
+enum { SHARDS = 512, KEYS = 2000, MIB = 1 << 20, LASTING_MS = 10000 };
 
 struct scaling_world {
     struct map_stream stream;
@@ -27,7 +29,11 @@ struct scaling_world {
     unsigned n_peaks;
     uint64_t now_ms, split_ms;
     unsigned splits, merges, scale;
-    bool silent[SHARDS]; /* by shard number, whether the shard's leader sends no reports */
+    uint32_t warm_mibps, max_shards;
+    bool merges_paused;
+    struct scaling_move move;
+    unsigned generations[SHARDS]; /* by shard number */
+    bool silent[SHARDS];          /* by shard number, whether the shard's leader sends no reports */
 };
 
 static int in_order(const void *a, const void *b)
@@ -82,13 +88,16 @@ static void sample_shards(const struct scaling_world *w, struct scaling_shard *o
             out[i] = (struct scaling_shard){.shard = s};
             continue;
         }
+        out[i].accepted_bytes_per_s = (uint64_t)(sum * MIB / 1000);
+        out[i].overload_permille =
+            sum > 1000 && out[i].observed_ms >= LASTING_MS ? (uint32_t)sum : 0;
         double below = 0;
         for (unsigned j = from; j < k && sum > 0; j++) {
             if (below + w->load[j] >= sum / 2) {
                 /* cut before or after the key, as shard/heat.c does */
                 bool before = j > from && sum / 2 - below < w->load[j] / 2;
                 if (before || j + 1 < k) {
-                    out[i].half = w->keys[before ? j : j + 1];
+                    out[i].cuts[out[i].n_cuts++] = w->keys[before ? j : j + 1];
                 }
                 break;
             }
@@ -111,6 +120,10 @@ static struct scaling_plan plan_of(const struct scaling_world *w)
                                          .today = (uint32_t)(w->now_ms / 86400000),
                                          .since_split_ms = w->now_ms - w->split_ms,
                                          .scale = w->scale,
+                                         .warm_mibps = w->warm_mibps,
+                                         .max_shards = w->max_shards,
+                                         .merges_paused = w->merges_paused,
+                                         .move = w->move,
                                          .closed_max = 1000,
                                          .shards_max = SHARDS},
                  &plan);
@@ -132,6 +145,9 @@ static void apply_step(struct scaling_world *w, const struct scaling_step *step)
 {
     unsigned i = index_of(w, step->plan.parents[0]);
     struct map_shard *a = &w->shards[i];
+    unsigned generation = 1 + (unsigned)max_u64(w->generations[a->shard],
+                                                w->generations[a[step->plan.n_parents - 1].shard]);
+    w->generations[w->next % SHARDS] = w->generations[(w->next + 1) % SHARDS] = generation;
     if (step->plan.n_parents == 1) {
         assert_true(hash_compare(&step->plan.at, &a->first) > 0 &&
                     hash_compare(&step->plan.at, &a->last) <= 0);
@@ -173,8 +189,11 @@ static void advance_time(struct scaling_world *w, uint64_t ms, uint64_t step_ms)
             (uint32_t)(sum * 1.024) > p->kib_per_s ? (uint32_t)(sum * 1.024) : p->kib_per_s;
         w->n_peaks = SCALING_DAYS;
         struct scaling_plan plan = plan_of(w);
+        free(w->move.boundaries);
+        w->move = plan.move;
         for (unsigned i = 0; i < plan.n_steps; i++) {
             apply_step(w, &plan.steps[i]);
+            assert_true(w->max_shards == 0 || w->n <= w->max_shards || plan.move.n > 0);
         }
     }
 }
@@ -245,9 +264,11 @@ static void a_hot_key_is_not_split_in_vain(void **state)
     world_make(w);
     w->load[KEYS / 3] = 3000;
     struct scaling_plan plan;
-    w->now_ms += SCALING_HOT_MS;
+    w->now_ms += LASTING_MS;
     plan = plan_of(w);
-    assert_int_equal(plan.hot_keys, 1);
+    static struct scaling_shard seen[SHARDS];
+    sample_shards(w, seen);
+    assert_true(scaling_held_by_key(&seen[1]) && !scaling_held_by_key(&seen[0]));
     for (unsigned i = 0; i < plan.n_steps; i++) {
         assert_int_not_equal(plan.steps[i].reason, SCALING_HOT_SHARD);
     }
@@ -280,7 +301,7 @@ static void a_hot_key_gets_a_shard_of_its_own(void **state)
     world_make(w);
     load_evenly(w, 0.4); /* 100 permille of each shard's limit */
     w->load[KEYS / 3] = 2000;
-    advance_time(w, 20000, 1000);
+    advance_time(w, 3ull * LASTING_MS, 1000);
     static struct scaling_shard seen[SHARDS];
     sample_shards(w, seen);
     for (unsigned i = 0; i < w->n; i++) {
@@ -289,36 +310,51 @@ static void a_hot_key_gets_a_shard_of_its_own(void **state)
     free(w);
 }
 
-/* A shard that is throttling is split at once, even though the average of a new load is still
- * low. */
-static void a_full_shard_is_split_at_once(void **state)
+/* The children of a split wait for their consumers, unless their saved capacity is running out. */
+static void a_young_shard_waits_while_its_saved_capacity_lasts(void **state)
 {
     (void)state;
+    static const struct {
+        uint32_t parents, observed_s, overload_permille, overload_s, rest_permille;
+        bool throttling, splits;
+    } cases[] = {
+        {0, 99, 0, 0, 5000, true, false}, /* the load has not lasted */
+        {0, 10, 5000, 40, 5000, false, true},
+        {1, 10, 5000, 40, 5000, false, false},
+        {1, 59, 2000, 59, 2000, false, false},
+        {1, 60, 2000, 60, 2000, false, true},
+        {1, 54, 5000, 218, 5000, false, false},
+        {1, 55, 5000, 219, 5000, false, true},
+        {1, 10, 5000, 40, 5000, true, true},
+        /* A hot key is isolated only in time to spare the other keys. */
+        {0, 99, 5000, 40, 299, false, false},
+        {0, 99, 5000, 40, 300, false, true},
+        {0, 99, 5000, 250, 1, false, true},
+        {0, 99, 5000, 250, 0, true, false},
+    };
     struct scaling_world *w = xcalloc(1, sizeof *w);
     world_make(w);
     static struct scaling_shard seen[SHARDS];
     sample_shards(w, seen);
-    seen[2].load_permille = 300;
-    seen[2].key_permille = 800;
-    seen[2].rest_permille = 60;
-    struct scaling_plan plan;
-    struct scaling_input in = {.stream = &w->stream,
-                               .limits = w->limits,
-                               .shards = seen,
-                               .n = w->n,
-                               .scale = 1,
-                               .shards_max = SHARDS};
-    scaling_plan(&in, &plan);
-    assert_int_equal(plan.n_steps, 0);
-    seen[2].full = true;
-    scaling_plan(&in, &plan);
-    assert_int_equal(plan.n_steps, 1);
-    assert_int_equal(plan.steps[0].plan.parents[0], 2);
-    seen[2].key_permille = 990;
-    seen[2].rest_permille = 3; /* the hot key is alone in its shard */
-    scaling_plan(&in, &plan);
-    assert_int_equal(plan.n_steps, 0);
-    assert_int_equal(plan.hot_keys, 1);
+    for (size_t i = 0; i < ARRAY_LEN(cases); i++) {
+        w->shards[2].n_parents = cases[i].parents;
+        seen[2].observed_ms = cases[i].observed_s * 1000ull;
+        seen[2].load_permille = seen[2].overload_permille = cases[i].overload_permille;
+        seen[2].overload_s = cases[i].overload_s;
+        seen[2].rest_permille = cases[i].rest_permille;
+        seen[2].throttling = cases[i].throttling;
+        struct scaling_plan plan;
+        scaling_plan(&(struct scaling_input){.stream = &w->stream,
+                                             .limits = w->limits,
+                                             .saved_s = 300,
+                                             .shards = seen,
+                                             .n = w->n,
+                                             .scale = 1,
+                                             .shards_max = SHARDS},
+                     &plan);
+        assert_int_equal(plan.n_steps, cases[i].splits);
+        assert_true(plan.n_steps == 0 || plan.steps[0].plan.parents[0] == 2);
+    }
     free(w);
 }
 
@@ -414,6 +450,74 @@ static void warm_throughput_is_made_ahead(void **state)
     free(w);
 }
 
+static unsigned count_generations(const struct scaling_world *w)
+{
+    unsigned most = 0;
+    for (unsigned i = 0; i < w->n; i++) {
+        most = (unsigned)max_u64(most, w->generations[w->shards[i].shard]);
+    }
+    return most;
+}
+
+/* Returns the width of the widest shard, in percent of an even one's. */
+static unsigned widest_percent(const struct scaling_world *w)
+{
+    double most = 0;
+    for (unsigned i = 0; i < w->n; i++) {
+        most = fmax(most, scaling_load_width(&(struct scaling_shard){.shard = &w->shards[i]}));
+    }
+    return (unsigned)round(most * w->n * 100);
+}
+
+static void warming_and_a_maximum_take_the_fewest_generations(void **state)
+{
+    (void)state;
+    struct scaling_world *w = xcalloc(1, sizeof *w);
+    world_make(w);
+    w->warm_mibps = 100;
+    advance_time(w, 20000, 1000);
+    assert_true(w->n == 100 && w->splits == 96 && w->merges == 0);
+    assert_int_equal(count_generations(w), 5);
+    assert_int_equal(widest_percent(w), 100);
+    memset(w->generations, 0, sizeof w->generations);
+    w->warm_mibps = 0;
+    w->max_shards = 5;
+    advance_time(w, 20000, 1000);
+    assert_true(w->n == 5 && w->splits == 96 && w->merges == 95);
+    assert_int_equal(count_generations(w), 5);
+    assert_int_equal(widest_percent(w), 100);
+    free(w);
+}
+
+static void a_stream_at_its_maximum_merges_only_in_exchange(void **state)
+{
+    (void)state;
+    struct scaling_world *w = xcalloc(1, sizeof *w);
+    world_make(w);
+    w->max_shards = 4;
+    w->merges_paused = true;
+    for (unsigned i = 0; i < KEYS; i++) {
+        w->load[i] = i < KEYS / 5 ? 4 : 0.1;
+    }
+    advance_time(w, 60000, 1000);
+    assert_int_equal(w->splits + w->merges, 0);
+    w->merges_paused = false;
+    advance_time(w, 60000, 1000);
+    assert_true(w->splits == 1 && w->merges == 1 && hottest(w) < 1000);
+
+    /* No two neighbors are light enough for one shard. */
+    world_make(w);
+    w->max_shards = 4;
+    for (unsigned i = 0; i < KEYS; i++) {
+        w->load[i] = w->keys[i].b[0] < 64 ? 2.8 : 1.2;
+    }
+    advance_time(w, 60000, 1000);
+    assert_int_equal(w->n, 4);
+    assert_in_range(hottest(w), 0, 900);
+    assert_in_range(count_generations(w), 1, 4);
+    free(w);
+}
+
 /* Splits and merges that are still in progress count as done, so that none is started twice. */
 static void reshards_in_progress_count(void **state)
 {
@@ -448,7 +552,7 @@ static void reshards_in_progress_count(void **state)
     w = xcalloc(1, sizeof *w);
     world_make(w);
     load_evenly(w, 2.5);
-    advance_time(w, 3 * (uint64_t)SCALING_HOT_MS, 1000);
+    advance_time(w, 15000, 1000);
     unsigned n = w->n;
     assert_true(n > SCALING_SHARDS_MIN);
     load_evenly(w, 0);
@@ -469,7 +573,7 @@ static void reshards_in_progress_count(void **state)
     w->stream.reshards = in_progress;
     w->stream.n_reshards = 1;
     scaling_plan(&in, &plan);
-    assert_int_equal(plan.n_steps, n - SCALING_SHARDS_MIN - 1);
+    assert_int_equal(plan.n_steps, 0);
     free(w);
 }
 
@@ -509,7 +613,9 @@ int main(void)
         cmocka_unit_test(a_hot_key_is_not_split_in_vain),
         cmocka_unit_test(neighbours_of_a_hot_key_are_split_off),
         cmocka_unit_test(a_hot_key_gets_a_shard_of_its_own),
-        cmocka_unit_test(a_full_shard_is_split_at_once),
+        cmocka_unit_test(a_young_shard_waits_while_its_saved_capacity_lasts),
+        cmocka_unit_test(warming_and_a_maximum_take_the_fewest_generations),
+        cmocka_unit_test(a_stream_at_its_maximum_merges_only_in_exchange),
         cmocka_unit_test(unknown_is_not_cold),
         cmocka_unit_test(capacity_goes_by_what_a_shard_takes),
         cmocka_unit_test(warm_throughput_is_made_ahead),

@@ -405,6 +405,36 @@ STORY(rate_limit)
     CHECK(pushed(c, a, 0).next == 100 && pushed(c, b, 0).next == 100);
 }
 
+static void slow_rate_saved(struct settings *s, unsigned node)
+{
+    slow_rate(s, node);
+    s->saved_capacity_s = 10;
+}
+
+/* A consumer of an on-demand stream starts with ten seconds of its rate here. */
+STORY(rate_with_saved_capacity)
+{
+    w->tune = slow_rate_saved;
+    world_open(w, 3);
+    create_stream(w, 0, "s", 3);
+    uint64_t one = register_consumer(w, 1, "c"), a;
+    struct client *p = dial(w, leader(w)), *c = dial(w, leader(w));
+    Sluice__StreamUpdate m = SLUICE__STREAM_UPDATE__INIT;
+    m.name = (char *)"s";
+    m.mode = SLUICE__STREAM_UPDATE__MODE__ON_DEMAND;
+    m.set_max_shards = true;
+    m.max_shards = 1;
+    CHECK(decode(client_await(p, client_send(p, FRAME_STREAM_UPDATE, &m, NULL, 0), 5000)).code == 0);
+    for (unsigned i = 0; i < 200; i++) {
+        put_send(p, NULL, 0, 1, 10000);
+    }
+    run_ms(w, 1000);
+    CHECK(subscribe(c, &(struct subscribing){.consumer = one, .subscriber = 1, .credit = 10 << 20},
+                    &a) == 0);
+    run_ms(w, 1000);
+    CHECK(pushed(c, a, 0).bytes >= 1000000 && pushed(c, a, 0).bytes <= 1400000);
+}
+
 /* What counts is what the records weigh unpacked. */
 STORY(rate_of_compressed)
 {
@@ -542,7 +572,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(pushed_in_order), cmocka_unit_test(pushed_over_lanes), cmocka_unit_test(credit_holds), cmocka_unit_test(places), cmocka_unit_test(leaders_change), cmocka_unit_test(five_seconds_over_leaders),
         cmocka_unit_test(late_word),
-        cmocka_unit_test(ends), cmocka_unit_test(stream_deleted), cmocka_unit_test(rate_limit), cmocka_unit_test(rate_of_compressed), cmocka_unit_test(heartbeats_without_room),
+        cmocka_unit_test(ends), cmocka_unit_test(stream_deleted), cmocka_unit_test(rate_limit), cmocka_unit_test(rate_with_saved_capacity), cmocka_unit_test(rate_of_compressed), cmocka_unit_test(heartbeats_without_room),
         cmocka_unit_test(hanging_subscribers), cmocka_unit_test(node_stops), cmocka_unit_test(malformed),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -24,6 +24,12 @@ static void tune_low(struct settings *s, unsigned node)
     s->shard_records_per_s = 250;
 }
 
+static void tune_unsaved(struct settings *s, unsigned node)
+{
+    tune(s, node);
+    s->saved_capacity_s = 0;
+}
+
 static const struct cluster_map *newest_map(struct world *w)
 {
     const struct cluster_map *newest = NULL;
@@ -232,7 +238,7 @@ static struct gathered_metrics gather_metrics(struct world *w)
     return m;
 }
 
-/* At twice the capacity of four shards, the stream soon has more shards and throttling stops. */
+/* At twice the capacity of four shards, the stream soon has more shards, and never throttles. */
 STORY(a_growing_load_gets_shards)
 {
     w->tune = tune;
@@ -240,9 +246,11 @@ STORY(a_growing_load_gets_shards)
     create_on_demand(w);
     CHECK(stream_now(w)->n_open == 4);
     struct scaling_load load = {.even = 8000};
+    write_for(w, &load, 9000);
+    CHECK(load.throttled == 0 && stream_now(w)->n_shards == 4);
+    write_for(w, &load, 50000);
+    CHECK(load.throttled == 0 && stream_now(w)->n_open == 8);
     write_for(w, &load, 30000);
-    CHECK(load.throttled > 0);
-    write_for(w, &load, 5000);
     CHECK(load.throttled == 0 && load.put > 0);
     CHECK(stream_now(w)->n_open >= 16);
     CHECK(stream_now(w)->status == STREAM_ACTIVE);
@@ -271,9 +279,7 @@ STORY(a_lower_limit_gets_more_shards)
     world_open(w, 3);
     create_on_demand(w);
     struct scaling_load load = {.even = 2000};
-    write_for(w, &load, 30000);
-    CHECK(load.throttled > 0);
-    write_for(w, &load, 5000);
+    write_for(w, &load, 90000);
     CHECK(load.throttled == 0 && load.put > 0);
     CHECK(stream_now(w)->n_open >= 16);
     Sluice__StreamLoadReply *r = describe_load(w);
@@ -284,7 +290,7 @@ STORY(a_lower_limit_gets_more_shards)
 /* A single key at three times a shard's limit causes no split, because none would help. */
 STORY(a_single_key_is_not_split_in_vain)
 {
-    w->tune = tune;
+    w->tune = tune_unsaved;
     world_open(w, 3);
     create_on_demand(w);
     struct scaling_load load = {.single = 3000};
@@ -310,37 +316,35 @@ static unsigned neighbours(struct world *w)
     return n;
 }
 
-/* After a quiet minute one key slightly exceeds its shard's limit. Its neighbors are split off
- * without waiting for the one-minute average to rise. */
-STORY(a_hot_key_is_soon_parted_from_its_neighbours)
+/* One key has six times its shard's limit. It is throttled when the saved capacity has run out,
+ * but by then the other keys have been split off. */
+STORY(a_hot_key_is_parted_from_its_neighbours_in_time)
 {
-    w->tune = tune;
+    w->tune = tune_low;
     world_open(w, 3);
     create_on_demand(w);
-    struct scaling_load quiet = {.even = 400};
-    write_for(w, &quiet, 60000);
-    CHECK(neighbours(w) > 0);
-    struct scaling_load load = {.even = 400, .single = 1200};
-    write_for(w, &load, 20000);
-    CHECK(load.throttled > 0 && neighbours(w) == 0);
+    struct scaling_load load = {.even = 100, .single = 1500};
+    for (unsigned i = 0; load.throttled == 0; i++) {
+        CHECK(i < 50);
+        write_for(w, &load, 5000);
+    }
+    CHECK(neighbours(w) == 0 && stream_now(w)->n_open == 6);
 }
 
-/* A short burst is throttled but causes no split. When it recurs, the other keys are moved out. */
-STORY(only_recurring_bursts_split)
+/* Without saved capacity short bursts are throttled, but they still change no shard. */
+STORY(bursts_split_nothing)
 {
-    w->tune = tune;
+    w->tune = tune_unsaved;
     world_open(w, 3);
     create_on_demand(w);
     struct scaling_load quiet = {.even = 400};
     struct scaling_load burst = {.even = 400, .single = 3000};
     for (unsigned i = 0; i < 5; i++) {
         write_for(w, &quiet, 27000);
-        CHECK(i > 1 || stream_now(w)->n_shards == 4);
         write_for(w, &burst, 1000);
         CHECK(burst.throttled > 0);
     }
-    write_for(w, &quiet, 10000);
-    CHECK(neighbours(w) == 0 && stream_now(w)->n_open == 6);
+    CHECK(stream_now(w)->n_shards == 4);
 }
 
 /* After 30 days without load, in accelerated time, the stream has four shards again. */
@@ -431,15 +435,14 @@ STORY(a_new_leader_goes_on)
     world_open(w, 3);
     create_on_demand(w);
     struct scaling_load load = {.even = 8000};
-    write_for(w, &load, 4000);
+    write_for(w, &load, 11000);
     unsigned first = controller_leader_node(w->nodes[0].node->controller) - 1;
     node_down(w, first, SIM_CRASH_KILL);
     run_ms(w, 3000);
     node_up(w, first);
     run_ms(w, 5000);
     write_for(w, &load, 30000);
-    write_for(w, &load, 5000);
-    CHECK(load.throttled == 0);
+    CHECK(load.throttled == 0 && stream_now(w)->n_open >= 8 && stream_now(w)->n_reshards == 0);
 }
 
 int main(void)
@@ -448,8 +451,8 @@ int main(void)
         cmocka_unit_test(a_growing_load_gets_shards),
         cmocka_unit_test(a_lower_limit_gets_more_shards),
         cmocka_unit_test(a_single_key_is_not_split_in_vain),
-        cmocka_unit_test(a_hot_key_is_soon_parted_from_its_neighbours),
-        cmocka_unit_test(only_recurring_bursts_split),
+        cmocka_unit_test(a_hot_key_is_parted_from_its_neighbours_in_time),
+        cmocka_unit_test(bursts_split_nothing),
         cmocka_unit_test(an_idle_stream_shrinks),
         cmocka_unit_test(a_provisioned_stream_becomes_on_demand),
         cmocka_unit_test(a_maximum_holds_under_load_and_a_peak_can_be_reset),
