@@ -221,7 +221,8 @@ void kafka_throttle_finish(struct kafka_call *call);
 bool kafka_throttle_is_recent(const struct kafka_connection *c);
 /* Pauses the call's connection after a batch of `bytes` to a shard with this debt (PutReply).
  * Returns true if the connection has been slowed down for long enough to warn of it. */
-bool kafka_throttle_pause(struct kafka_call *call, uint64_t debt_ms, uint64_t bytes);
+bool kafka_throttle_pause(struct kafka_call *call, uint64_t debt_ms, uint64_t bytes,
+                          bool has_sequence);
 /* Returns true if a shard's limit has slowed the connection down in the last seconds. */
 bool kafka_throttle_is_pacing(const struct kafka_connection *c);
 

@@ -374,6 +374,9 @@ static void say_kinesis(struct strbuf *t, const struct kinesis_metrics *k)
       "Records per second rejected by the stream's shard limits, averaged over about 30 seconds.") \
     X(max_shards, "stream_max_shards", "gauge", \
       "Maximum number of open shards in on-demand mode, or 0 if the stream has none.") \
+    X(overloaded, "stream_overloaded_shards", "gauge", \
+      "Open shards whose write load has lasted above their limit. On demand, they are using up " \
+      "their saved capacity.") \
     X(hot_keys, "stream_hot_keys", "gauge", \
       "Partition keys that account for most of a hot shard's load, so that splitting it would " \
       "not help.")

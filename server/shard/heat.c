@@ -37,7 +37,6 @@ struct heat {
     double kafka[DIMENSIONS]; /* from Kafka fronts; `all` has these bytes, but not the records */
     double kafka_refused;     /* records, which `refused` does not have either */
     struct overload overload;
-    bool is_kafka;                    /* the last batch that was added */
     double before_second[DIMENSIONS]; /* `all` at second_ms, when the current second began */
     uint64_t second_ms, busy_end_ms;  /* busy_end_ms is 0 if no earlier second was busy */
     double drawn[DIMENSIONS];         /* sum of all buckets */
@@ -207,13 +206,13 @@ struct batch_draws *heat_begin_batch(struct heat *h, uint64_t now_ms)
     return &h->draws;
 }
 
-static void add_draw(struct heat *h, const struct batch_draw *d, double unit,
+static void add_draw(struct heat *h, const struct batch_draw *d, bool is_kafka, double unit,
                      enum heat_dimension leads)
 {
     sluice_assert(hash_compare(&d->hash, &h->first) >= 0);
     sluice_assert(hash_compare(&d->hash, &h->last) <= 0);
     double load[DIMENSIONS] = {
-        [BYTES] = unit * d->bytes, [RECORDS] = h->is_kafka ? 0 : unit * d->records};
+        [BYTES] = unit * d->bytes, [RECORDS] = is_kafka ? 0 : unit * d->records};
     unsigned bucket =
         (unsigned)((hash_to_position(&d->hash) - hash_to_position(&h->first)) / bucket_width(h));
     unsigned key = key_slot(h, d);
@@ -228,7 +227,6 @@ static void add_draw(struct heat *h, const struct batch_draw *d, double unit,
 void heat_add(struct heat *h, const struct batch_header *batch, bool is_kafka)
 {
     double bytes = batch_header_weight(batch), records = is_kafka ? 0 : batch->record_count;
-    h->is_kafka = is_kafka;
     h->all[BYTES] += h->unit * bytes;
     h->all[RECORDS] += h->unit * records;
     if (is_kafka) {
@@ -238,7 +236,7 @@ void heat_add(struct heat *h, const struct batch_header *batch, bool is_kafka)
     double by_bytes = bytes / h->limit_per_s[BYTES], by_records = records / h->limit_per_s[RECORDS];
     overload_add(&h->overload, by_bytes > by_records ? by_bytes : by_records, h->window_ms);
     for (unsigned i = 0; i < h->draws.n; i++) {
-        add_draw(h, &h->draws.draws[i], h->unit * h->sample_every, dominant_dimension(h));
+        add_draw(h, &h->draws.draws[i], is_kafka, h->unit * h->sample_every, dominant_dimension(h));
     }
 }
 
@@ -248,7 +246,7 @@ static uint32_t refused_bits_at(const struct heat *h, uint64_t second)
     return passed < 32 ? h->refused_bits << passed : 0;
 }
 
-void heat_refuse(struct heat *h, const struct batch_header *batch)
+void heat_refuse(struct heat *h, const struct batch_header *batch, bool is_kafka)
 {
     uint64_t now_ms = h->window_ms; /* the batch arrived in this window or just after it */
     if (h->refused_bits == 0 || now_ms >= h->refused_ms + HEAT_IDLE_MS) {
@@ -257,7 +255,7 @@ void heat_refuse(struct heat *h, const struct batch_header *batch)
     h->refused_bits = refused_bits_at(h, now_ms / 1000) | 1;
     h->refused_ms = now_ms;
     h->refused[BYTES] += h->unit * batch_header_weight(batch);
-    *(h->is_kafka ? &h->kafka_refused : &h->refused[RECORDS]) += h->unit * batch->record_count;
+    *(is_kafka ? &h->kafka_refused : &h->refused[RECORDS]) += h->unit * batch->record_count;
 }
 
 /* ---- queries ---- */

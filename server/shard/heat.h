@@ -56,7 +56,7 @@ struct batch_draws *heat_begin_batch(struct heat *h, uint64_t now_ms);
  * move that load. */
 void heat_add(struct heat *h, const struct batch_header *batch, bool is_kafka);
 /* Records that a batch already added was throttled by the shard's limits. */
-void heat_refuse(struct heat *h, const struct batch_header *batch);
+void heat_refuse(struct heat *h, const struct batch_header *batch, bool is_kafka);
 
 struct heat_rates {
     double bytes_per_s, records_per_s;                 /* offered load, accepted plus throttled */

@@ -90,7 +90,7 @@ void shard_capacity_count_throttled(struct shard *s, const struct put *put)
     s->lane->metrics.put_throttled_total++;
     shard_refused(s, METER_WRITE_EXCEEDED, put->header.record_count);
     if (s->heat != NULL) {
-        heat_refuse(s->heat, &put->header);
+        heat_refuse(s->heat, &put->header, put->kafka_bytes != 0);
     }
 }
 

@@ -486,6 +486,7 @@ static bool step_put(struct shard *s, struct request *r)
         shard_capacity_charge_put(s, put);
     }
     if (wait > 0) { /* a Kafka put counts like one that was refused once, and then accepted */
+        heat_begin_batch(heat_of(s), env_now_ms(s->lane->env)); /* drops a later put's samples */
         add_heat(s, put);
         shard_capacity_count_throttled(s, put);
     }

@@ -35,8 +35,8 @@ COMMANDS = {
 CASES = {
     **{client: (client, 1, 200_000, 1000) for client in COMMANDS},
     "java-small": ("java", 1, 200_000, 10),
-    # From about six on, requests time out in the sockets of either server, and are reordered.
-    "librdkafka-shared": ("librdkafka", 3, 50_000, 1000),
+    # Apache Kafka reorders from about six on, because requests time out in the sockets.
+    "librdkafka-shared": ("librdkafka", 10 if ON_SLUICE else 3, 20_000, 1000),
 }
 admin = AdminClient({"bootstrap.servers": SERVERS})
 

@@ -201,6 +201,7 @@ static void collect_stream_stats(const struct controller *c, const struct map_st
     for (unsigned i = 0; i < s->n_open; i++) {
         struct scaling_shard is;
         scaling_look_at(c, s->open[i], &is);
+        out->overloaded += is.overload_permille != 0;
         out->hot_keys += scaling_held_by_key(&is);
         out->bytes_per_s += is.accepted_bytes_per_s;
         const struct actual_group *a = actual_group(c, s->open[i]->group);

@@ -31,8 +31,8 @@ bool scaling_at_middle(const struct controller *c)
     return strcmp(c->settings->scaling_border, "middle") == 0;
 }
 
-/* A Kafka producer that is slowed down offers no more than the limit, and a node of a version
- * before 0.5.0 measures no overload. Their shards are overloaded if they stay full. */
+/* A node of a version before 0.5.0 measures no overload, so one is assumed if its shard stays
+ * full. */
 static bool stays_full(const struct replica_heat *h)
 {
     return h->full && h->throttled_ms >= OVERLOAD_LASTING_S * 1000 &&

@@ -185,7 +185,8 @@ static void record_failure(struct kafka_write *write, const struct front_shard_r
     if (r->code == SLUICE_E_TIMESTAMP) {
         name_future_records(write);
     } else if (r->code == SLUICE_E_THROTTLED) { /* no warning, as it may be an injected fault */
-        kafka_throttle_pause(write->call, r->retry_after_ms, a->bytes);
+        kafka_throttle_pause(write->call, r->retry_after_ms, a->bytes,
+                             write->batch.producer_id >= 0);
     } else if (r->code == SLUICE_E_NO_SPACE) {
         kafka_warn_if_quota(write->call->connection, write->topic, r->error);
     }
@@ -215,7 +216,8 @@ static bool retry_at_original(struct kafka_write *write, const Sluice__PutReply 
 static void slow_producer(const struct kafka_write *write, uint32_t debt_ms)
 {
     struct kafka_call *call = write->call;
-    if (debt_ms > 0 && kafka_throttle_pause(call, debt_ms, write->attempt.bytes)) {
+    if (debt_ms > 0 &&
+        kafka_throttle_pause(call, debt_ms, write->attempt.bytes, write->batch.producer_id >= 0)) {
         const struct map_stream *s = cluster_map_stream_by_id(call->lane->map, write->stream_id);
         if (s != NULL) {
             kafka_warn_stream_throttled(call->connection, s);

@@ -279,7 +279,7 @@ static void full_is_who_refuses_for_seconds(void **state)
         bool burst = now % 20000 < 3000;
         bool steady = now >= 60000 && now < 70000 && now % 1000 < 100;
         if (burst || steady) {
-            heat_refuse(h, &batch);
+            heat_refuse(h, &batch, false);
         }
         heat_rates(h, now, &r);
         if (now < 64000 || now >= 74000) {
@@ -303,7 +303,7 @@ static void refused_load_counts(void **state)
     for (uint64_t now = 0; now <= 60000; now += 10) {
         add_batch(h, now, &d, 1);
         if (now % 40 != 0) {
-            heat_refuse(h, &batch);
+            heat_refuse(h, &batch, false);
         }
     }
     struct heat_rates r;

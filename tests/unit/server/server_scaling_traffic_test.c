@@ -77,7 +77,7 @@ static enum traffic_outcome put_batch(struct modeled_stream *m, const struct tra
     }
     heat_add(s->heat, &header, false);
     if (quota_wait_ms(&s->limiter, tokens, m->now_ms) > 0) {
-        heat_refuse(s->heat, &header);
+        heat_refuse(s->heat, &header, false);
         return BATCH_THROTTLED;
     }
     quota_take(&s->limiter, tokens, m->now_ms);

@@ -260,7 +260,7 @@ STORY(a_growing_load_gets_shards)
     CHECK(r->events[r->n_events - 1]->to == r->capacity_mibps);
     struct gathered_metrics m = gather_metrics(w);
     CHECK(m.stats.capacity == (uint64_t)r->capacity_mibps << 20 && m.stats.capacity >= 16 << 20);
-    CHECK(m.stats.open == stream_now(w)->n_open);
+    CHECK(m.stats.open == stream_now(w)->n_open && m.stats.overloaded == 0);
     CHECK(m.stats.closed == stream_now(w)->n_shards - m.stats.open && m.stats.closed > 0);
     CHECK(m.stats.records_per_s > 6000 && m.stats.records_per_s < 9000 && m.stats.hot_keys == 0);
     CHECK(m.stats.decided[SCALING_HOT_SHARD] + m.stats.decided[SCALING_CAPACITY] == m.stats.closed);
@@ -301,7 +301,7 @@ STORY(a_single_key_is_not_split_in_vain)
     CHECK(events_of(r, SLUICE__STREAM_EVENT__KIND__HOT_KEY) > 0);
     sluice__stream_load_reply__free_unpacked(r, NULL);
     struct gathered_metrics m = gather_metrics(w);
-    CHECK(m.stats.hot_keys == 1 && m.stats.throttled_per_s > 500);
+    CHECK(m.stats.hot_keys == 1 && m.stats.throttled_per_s > 500 && m.stats.overloaded == 1);
 }
 
 /* Returns the number of other keys in the hot key's shard. */

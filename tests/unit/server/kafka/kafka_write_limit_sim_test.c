@@ -232,7 +232,7 @@ STORY(producers_that_reconnect_leave_a_limited_debt)
     for (int64_t i = 0; i < 12; i++) {
         CHECK(throttle_time_ms(kafka_dial(w, 0), large_records(0, 5000)) <= 20000);
     }
-    CHECK(throttle_time_ms(kafka_dial(w, 0), large_records(0, 1)) > 19000);
+    CHECK(throttle_time_ms(kafka_dial(w, 0), sequenced(large_records(0, 1), 7, 0)) > 19000);
     run_ms(w, 28000);
     CHECK(is_near(throttle_time_ms(kafka_dial(w, 0), large_records(0, 500)), 2500));
 }
@@ -269,6 +269,39 @@ STORY(producers_share_a_shard_and_a_light_one_is_not_delayed)
     for (size_t i = 1; i < ARRAY_LEN(writers); i++) {
         CHECK(writers[i].stored > 30L * RATE / 8);
     }
+}
+
+/* Returns the records that the slowest of many producers on one shard stores in 40 s. */
+static int64_t run_crowd(struct world *w, int64_t first_producer)
+{
+    const unsigned leading = open_limited(w, 1)->node;
+    struct test_writer writers[12];
+    for (size_t i = 0; i < ARRAY_LEN(writers); i++) {
+        writers[i] =
+            (struct test_writer){.kafka = kafka_dial(w, leading),
+                                 .batch = i % 2 ? 500 : 100,
+                                 .window = 4,
+                                 .producer = first_producer != 0 ? first_producer + (int64_t)i : 0};
+    }
+    run_writers(w, writers, ARRAY_LEN(writers), 40000);
+    const int64_t stored = run_writers(w, writers, ARRAY_LEN(writers), 40000);
+    CHECK(first_producer == 0 ? stored < 40L * 2 * RATE : is_near(stored, 40L * RATE));
+    int64_t least = INT64_MAX;
+    for (size_t i = 0; i < ARRAY_LEN(writers); i++) {
+        least = writers[i].stored < least ? writers[i].stored : least;
+    }
+    return least;
+}
+
+/* librdkafka would resend the requests that stay in a full socket for a minute. */
+STORY(k11_each_of_many_producers_empties_its_socket_in_time)
+{
+    CHECK(run_crowd(w, 0) * RECORD > 4500000);
+}
+
+STORY(many_idempotent_producers_share_the_limit)
+{
+    CHECK(run_crowd(w, 1) > 0);
 }
 
 /* Without a limit, or with saved capacity, more arrives than the shard's queue holds. */
@@ -393,6 +426,8 @@ int main(void)
         cmocka_unit_test(producers_that_reconnect_leave_a_limited_debt),
         cmocka_unit_test(throttled_batches_are_counted),
         cmocka_unit_test(producers_share_a_shard_and_a_light_one_is_not_delayed),
+        cmocka_unit_test(k11_each_of_many_producers_empties_its_socket_in_time),
+        cmocka_unit_test(many_idempotent_producers_share_the_limit),
         cmocka_unit_test(k11_a_long_queue_refuses_no_batch),
         cmocka_unit_test(large_kafka_batches_and_small_native_ones_get_half_each),
         cmocka_unit_test(small_kafka_batches_and_large_native_ones_get_half_each),
