@@ -379,7 +379,8 @@ static bool choose_boundaries(struct scaling_draft *d, uint32_t wanted, enum sca
         in->splits_paused ? promised : min_u64(count_capacity_shards(in, demand), d->shards_max);
     unsigned overloaded = apportion_parts(d, count);
     *reason = SCALING_COLD;
-    if (may_merge && overloaded > 0 && in->n >= d->shards_max) {
+    /* At a quota, the shard that a merge frees might not be available for the split. */
+    if (may_merge && overloaded > 0 && in->n == in->max_shards && in->n < in->shards_max) {
         if (relieve_at_maximum(d)) {
             *reason = SCALING_HOT_SHARD;
             return true;

@@ -29,7 +29,7 @@ struct scaling_world {
     unsigned n_peaks;
     uint64_t now_ms, split_ms;
     unsigned splits, merges, scale;
-    uint32_t warm_mibps, max_shards;
+    uint32_t warm_mibps, max_shards, quota;
     bool merges_paused;
     struct scaling_move move;
     unsigned generations[SHARDS]; /* by shard number */
@@ -125,7 +125,7 @@ static struct scaling_plan plan_of(const struct scaling_world *w)
                                          .merges_paused = w->merges_paused,
                                          .move = w->move,
                                          .closed_max = 1000,
-                                         .shards_max = SHARDS},
+                                         .shards_max = w->quota != 0 ? w->quota : SHARDS},
                  &plan);
     return plan;
 }
@@ -502,6 +502,10 @@ static void a_stream_at_its_maximum_merges_only_in_exchange(void **state)
     advance_time(w, 60000, 1000);
     assert_int_equal(w->splits + w->merges, 0);
     w->merges_paused = false;
+    w->quota = 4;
+    advance_time(w, 60000, 1000);
+    assert_int_equal(w->splits + w->merges, 0);
+    w->quota = 5;
     advance_time(w, 60000, 1000);
     assert_true(w->splits == 1 && w->merges == 1 && hottest(w) < 1000);
 
