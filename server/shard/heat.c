@@ -14,6 +14,7 @@
 #include <string.h>
 
 #include "proto/base.h"
+#include "proto/batch_extras.h"
 #include "proto/utf8.h"
 #include "server/shard/overload.h"
 #include "server/state/hash_position.h"
@@ -215,10 +216,15 @@ static void add_draw(struct heat *h, const struct batch_draw *d, bool is_kafka, 
         [BYTES] = unit * d->bytes, [RECORDS] = is_kafka ? 0 : unit * d->records};
     unsigned bucket =
         (unsigned)((hash_to_position(&d->hash) - hash_to_position(&h->first)) / bucket_width(h));
-    unsigned key = key_slot(h, d);
     for (unsigned k = 0; k < DIMENSIONS; k++) {
         h->drawn[k] += load[k];
         h->buckets[k][bucket] += (float)load[k];
+    }
+    if (d->key != NULL && batch_key_is_null(d->key, d->key_len)) {
+        return; /* its hash key only stands for its Kafka partition */
+    }
+    unsigned key = key_slot(h, d);
+    for (unsigned k = 0; k < DIMENSIONS; k++) {
         h->sums[k][key] += (float)load[k];
     }
     h->ranks[key] += (float)(load[leads] / h->limit_per_s[leads]);

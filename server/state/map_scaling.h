@@ -27,7 +27,7 @@ struct scaling_peak {
 };
 
 enum scaling_reason {
-    SCALING_HOT_SHARD = 0, /* a shard near its limit was split */
+    SCALING_HOT_SHARD = 0, /* a shard was above its limit; a merge moves a boundary for it */
     SCALING_CAPACITY = 1,  /* the stream needed more shards for its capacity */
     SCALING_COLD = 2,      /* adjacent cold shards were merged */
     SCALING_MAXIMUM = 3,   /* shards were merged because the stream was above its maximum */

@@ -25,7 +25,8 @@ static void sample_minute(struct scaling_meter *m, const struct scaling_input *i
 }
 
 /* The demand rises only during an overload, and while the children of its splits measure their
- * load. It falls to the highest load of each cool-down. */
+ * load. It falls to the highest load of each cool-down, and earlier as far as it has ended before
+ * it got its shards. */
 static void sample_demand(struct scaling_meter *m, const struct scaling_input *in, uint64_t now_ms)
 {
     for (unsigned i = 0; i < in->n; i++) {
@@ -40,6 +41,9 @@ static void sample_demand(struct scaling_meter *m, const struct scaling_input *i
         m->demand = rises ? shards : (uint32_t)min_u64(m->demand, m->highest);
         m->demand_ms = now_ms;
         m->highest = 0;
+    }
+    if (now_ms >= m->rises_until_ms && shards < m->demand / 2) {
+        m->demand = (uint32_t)min_u64(m->demand, max_u64(shards, in->n / 2));
     }
 }
 

@@ -89,7 +89,7 @@ static uint64_t count_capacity_shards(const struct scaling_input *in, uint32_t d
             count = max_u64(count, 2 * shards_for_peak(&in->limits, p));
         }
     }
-    return apply_maximum(in, count);
+    return count;
 }
 
 uint32_t scaling_current_demand(const struct scaling_input *in)
@@ -440,8 +440,9 @@ static void plan_steps(const struct scaling_draft *d, bool is_move, enum scaling
 
 void scaling_plan(const struct scaling_input *in, struct scaling_plan *out)
 {
-    uint64_t shards = count_capacity_shards(in, in->demand);
+    uint64_t needed = count_capacity_shards(in, in->demand), shards = apply_maximum(in, needed);
     *out = (struct scaling_plan){.capacity = shards * in->limits.bytes_per_s,
+                                 .needed = (uint32_t)min_u64(needed, UINT32_MAX),
                                  .wanted = (uint32_t)min_u64(shards, in->shards_max)};
     struct scaling_draft d = {.in = in,
                               .shards_max = (uint32_t)apply_maximum(in, in->shards_max),

@@ -67,6 +67,7 @@ struct scaling_step {
 struct scaling_plan {
     uint64_t capacity; /* the stream's target capacity, in bytes per second */
     uint32_t wanted;   /* open shards needed for that capacity */
+    uint32_t needed;   /* what `wanted` would be without the maximum and the quota */
     /* steps that can start now; no shard is in two of them, or in a reshard in progress */
     struct scaling_step steps[SCALING_STEPS_MAX];
     unsigned n_steps;

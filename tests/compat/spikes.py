@@ -7,6 +7,7 @@ import itertools
 import os
 import subprocess
 import time
+from pathlib import Path
 
 import boto3
 from botocore.config import Config
@@ -108,6 +109,25 @@ def less_warm_throughput():
     check("warm throughput releases it", until(10, lambda: "requires 4 open" in sluice(*explain)))
 
 
+def advice_for_streams_that_cannot_grow():
+    sluice("cluster", "config", "set", "saved-capacity-s", "0")
+    sluice("stream", "create", "held", "--mode", "on-demand", "--max-shards", "4")
+    check("the maximum throttles", put_steadily("held", 12, 15)[1])
+    check("explain advises", "--max-shards'." in sluice("stream", "explain", "held"))
+    logs = "".join(log.read_text() for log in Path(ENV["COMPAT_DIR"]).glob("node-*/log"))
+    equal("so does the log, once", logs.count("throttled, and cannot grow"), 1)
+    quota = ("quota", "set", "--account", "000000000000", "--shards")
+    sluice(*quota, "1")
+    sluice("stream", "update", "held", "--max-shards", "0")
+    put_steadily("held", 12, 3)
+    check("explain names the quota", "quota set --shards" in sluice("stream", "explain", "held"))
+    equal("which merges nothing", len(list_shards("held")), 4)
+    sluice(*quota, "1000")
+    put_steadily("held", 12, 3)
+    check("the advice helps", until(10, lambda: len(open_shards("held")) > 4))
+    sluice("cluster", "config", "unset", "saved-capacity-s")
+
+
 def a_tenfold_spike_without_a_node():
     node("kill")
     spike("degraded")
@@ -121,5 +141,6 @@ if __name__ == "__main__":
         shard_counts,
         a_tenfold_spike,
         less_warm_throughput,
+        advice_for_streams_that_cannot_grow,
         a_tenfold_spike_without_a_node,
     )

@@ -97,7 +97,8 @@ const struct cli_command cli_shard_heat = {
     1,
     1,
     "Show the write load of each open shard. Values are averaged over about a minute. LOAD is the "
-    "share of the shard's limit. THROTTLED/S is the rate of records rejected by the limit. HOTTEST "
+    "share of a shard's usual limit. THROTTLED/S is the rate of records rejected by the limit. "
+    "HOTTEST "
     "KEY is a partition key that accounts for more than a tenth of the load.",
     {{.name = NULL}},
     run_heat};
@@ -110,7 +111,7 @@ static const char *reason_text(const Sluice__ScalingDecision *d)
 {
     switch (d->reason) {
     case SLUICE__SCALING_DECISION__REASON__HOT_SHARD:
-        return d->merge ? "the boundaries move to the load" : "it is near its limit";
+        return d->merge ? "the boundaries move to the load" : "it is above its limit";
     case SLUICE__SCALING_DECISION__REASON__CAPACITY:
         return "the stream needs more shards for its capacity";
     case SLUICE__SCALING_DECISION__REASON__MAXIMUM:
@@ -183,7 +184,7 @@ static json_t *explain_json(const Sluice__StreamLoadReply *r)
                                         "kib_per_s", (json_int_t)r->peaks[i]->kib_per_s,
                                         "records_per_s", (json_int_t)r->peaks[i]->records_per_s));
     }
-    return json_pack("{s:b, s:I, s:I, s:I, s:I, s:o, s:o, s:o, s:o, s:o, s:o, s:I, s:I}",
+    return json_pack("{s:b, s:I, s:I, s:I, s:I, s:o, s:o, s:o, s:o, s:o, s:o, s:I, s:I, s:I}",
                      "on_demand", r->on_demand, "capacity_mibps", (json_int_t)r->capacity_mibps,
                      "wanted_shards", (json_int_t)r->wanted_shards, "open_shards",
                      (json_int_t)r->n_shards, "warm_mibps", (json_int_t)r->warm_mibps, "shards",
@@ -192,7 +193,8 @@ static json_t *explain_json(const Sluice__StreamLoadReply *r)
                      decisions_json(r->next, r->n_next), "events", events_json(r), "max_shards",
                      r->max_shards != 0 ? json_integer(r->max_shards) : json_null(),
                      "saved_capacity_s", (json_int_t)r->saved_capacity_s, "limit_percent",
-                     (json_int_t)max_u64(r->limit_percent, 100));
+                     (json_int_t)max_u64(r->limit_percent, 100), "needed_shards",
+                     (json_int_t)max_u64(r->needed_shards, r->wanted_shards));
 }
 
 static void print_current_load(const Sluice__StreamLoadReply *r)
@@ -213,18 +215,20 @@ static void print_current_load(const Sluice__StreamLoadReply *r)
 
 static void print_saved_capacity(const Sluice__StreamLoadReply *r)
 {
+    if (r->saved_capacity_s == 0) {
+        return;
+    }
     unsigned overloaded = 0;
     uint32_t most_s = 0;
     for (size_t i = 0; i < r->n_shards; i++) {
         const Sluice__ShardHeat *h = r->shards[i]->heat;
-        overloaded += h != NULL && h->overload_permille != 0;
+        overloaded += h != NULL && h->overload_permille >= 10ull * r->limit_percent;
         most_s = (uint32_t)max_u64(most_s, h != NULL ? h->overload_s : 0);
     }
-    if (r->saved_capacity_s == 0) {
-        return;
-    }
     printf("Each shard saves up to %u s of unused capacity for bursts.\n", r->saved_capacity_s);
-    if (overloaded > 0 && r->limit_percent <= 100) {
+    if (overloaded > 0 && r->limit_percent > 100) {
+        printf("Shards above their raised limit: %u.\n", overloaded);
+    } else if (overloaded > 0) {
         printf("Shards above their limit: %u. The busiest has used %u s of its saved capacity.\n",
                overloaded, (unsigned)min_u64(most_s, r->saved_capacity_s));
     }
@@ -260,6 +264,8 @@ static void print_capacity(const Sluice__StreamLoadReply *r)
            (unsigned long long)r->wanted_shards * r->shard_records_per_s);
     if (r->wanted_shards == r->max_shards) {
         printf("the configured maximum.\n");
+    } else if (r->wanted_shards < r->needed_shards) {
+        printf("as much as the shard quota allows.\n");
     } else if (bytes - min_u64(bytes, r->shard_bytes_per_s) < (uint64_t)r->warm_mibps << 20) {
         printf("the configured warm throughput.\n");
     } else if (r->wanted_shards > ON_DEMAND_SHARDS_MIN) {
@@ -268,6 +274,11 @@ static void print_capacity(const Sluice__StreamLoadReply *r)
         printf("the minimum for an on-demand stream.\n");
     }
     printf("This requires %u open shards; the stream has %zu.\n", r->wanted_shards, r->n_shards);
+    if (r->wanted_shards < r->needed_shards) {
+        printf("Its load calls for at least %u. To allow them, run '%s'.\n", r->needed_shards,
+               r->wanted_shards == r->max_shards ? "sluice stream update --max-shards"
+                                                 : "sluice quota set --shards");
+    }
     if (kib != 0 || records != 0) {
         printf("Peak sustained load of the last 30 days: %.1f MiB/s and %u records/s. "
                "'sluice stream update --reset-peak' resets it.\n",
@@ -363,7 +374,10 @@ static int run_explain(struct cli *c)
         if (r->paused_until_ms != 0) {
             cli_time_text(r->paused_until_ms, until);
             printf("Scaling is paused until %s because of Kafka writes.\n", until);
-            if (r->limit_percent > 100) {
+            if (r->limit_percent > 100 && r->max_shards == 0) {
+                printf("Meanwhile, its shards have practically no limits, because it has no "
+                       "maximum.\n");
+            } else if (r->limit_percent > 100) {
                 printf("Meanwhile, each shard has %.4g times the usual limits.\n",
                        r->limit_percent / 100.0);
             }
@@ -376,7 +390,11 @@ static int run_explain(struct cli *c)
             cli_time_text(r->merges_paused_until_ms, until);
             printf("Merges are paused until %s because Kafka clients use the partitions.\n", until);
         }
-        printf(r->n_next > 0 ? "Next:\n" : "No splits or merges are planned.\n");
+        bool grows = r->wanted_shards > r->n_shards && r->paused_until_ms == 0;
+        puts(r->n_next > 0 ? "Next:"
+             : grows       ? "More splits follow. Those for its load wait until a shard is a "
+                             "minute old, and need the load to last."
+                           : "No splits or merges are planned.");
         for (size_t i = 0; i < r->n_next; i++) {
             print_decision(r->next[i], false);
         }

@@ -93,8 +93,11 @@ static void add_plan(const struct controller *c, const struct scaling_input *in,
     x->reply.warm_mibps = in->warm_mibps;
     x->reply.today = in->today;
     x->reply.time_scale = in->scale;
-    x->reply.saved_capacity_s = in->saved_s;
-    x->reply.limit_percent = map_scaling_limit_percent(in->stream, x->reply.now_ms);
+    x->reply.needed_shards = plan->needed;
+    if (!in->stream->settings.limits_off) {
+        x->reply.saved_capacity_s = in->saved_s;
+        x->reply.limit_percent = map_scaling_limit_percent(in->stream, x->reply.now_ms);
+    }
     x->reply.split_middle = scaling_at_middle(c);
     for (unsigned i = 0; i < plan->n_steps; i++) {
         const struct scaling_step *step = &plan->steps[i];
@@ -192,6 +195,7 @@ void call_load(struct call *call)
 static void collect_stream_stats(const struct controller *c, const struct map_stream *s,
                                  struct stream_stats *out)
 {
+    uint32_t percent = s->on_demand ? map_scaling_limit_percent(s, env_wall_ms(c->o.env)) : 100;
     out->on_demand = s->on_demand;
     out->open = s->n_open;
     out->max_shards = map_scaling_limits(s->scaling).max_shards;
@@ -201,7 +205,7 @@ static void collect_stream_stats(const struct controller *c, const struct map_st
     for (unsigned i = 0; i < s->n_open; i++) {
         struct scaling_shard is;
         scaling_look_at(c, s->open[i], &is);
-        out->overloaded += is.overload_permille != 0;
+        out->overloaded += is.overload_permille >= 10ull * percent;
         out->hot_keys += scaling_held_by_key(&is);
         out->bytes_per_s += is.accepted_bytes_per_s;
         const struct actual_group *a = actual_group(c, s->open[i]->group);

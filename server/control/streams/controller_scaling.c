@@ -56,8 +56,8 @@ static int check_warm_growth(struct controller *c, const struct map_stream *s, u
             SLUICE_E_INVALID, err,
             "stream %.64s cannot get this warm throughput: Kafka producers have written "
             "to it in the last hour, and new shards would move their keys. To accept "
-            "that, add Kafka partitions",
-            s->name);
+            "that, add Kafka partitions until it has %llu",
+            s->name, (unsigned long long)shards);
     }
     if (controller_machine_counted_shards(c->machine) + CHILDREN_MAX * more > CLUSTER_SHARDS_MAX) {
         return err_code(SLUICE_E_LIMIT, err,

@@ -131,7 +131,7 @@ static void compute_plan(struct controller *c, struct scaling_input *in, struct 
         in->move = x->move;
     }
     scaling_plan(in, plan);
-    bool changes = plan->n_steps > 0 || in->move.boundaries != NULL;
+    bool changes = plan->n_steps > 0 || plan->wanted > in->n || in->move.boundaries != NULL;
     if (changes && quota_state_any(c->map->access)) { /* counting shards takes time */
         free(plan->move.boundaries);
         in->shards_max = get_shard_limit(c, s);
@@ -218,6 +218,28 @@ static void report_capacity(struct controller *c, const struct map_stream *s, ui
     x->capacity = capacity;
 }
 
+static void warn_if_held_back(struct controller *c, const struct scaling_input *in,
+                              const struct scaling_plan *plan)
+{
+    bool throttles = false;
+    for (unsigned i = 0; i < in->n; i++) {
+        const struct scaling_shard *x = &in->shards[i];
+        throttles |= x->throttling && x->overload_permille != 0 && !scaling_held_by_key(x);
+    }
+    struct stream_events *x = stream_events_get_or_create(&c->rec.events, in->stream);
+    uint64_t now = controller_now(c);
+    if (throttles && plan->needed > plan->wanted && in->n >= plan->wanted &&
+        now >= x->next_warning_ms) {
+        x->next_warning_ms = now + STREAM_EVENT_REPEAT_MS;
+        log_warn(c->o.log, "an on-demand stream is throttled, and cannot grow",
+                 "stream=%s account=%s shards=%u remedy=\"%s\"", in->stream->name,
+                 in->stream->account, in->n,
+                 plan->wanted == in->max_shards
+                     ? "raise its maximum with 'sluice stream update --max-shards'"
+                     : "raise the quota with 'sluice quota set --shards'");
+    }
+}
+
 static bool propose_scaling_step(struct controller *c, const struct map_stream *s,
                                  const struct scaling_step *step)
 {
@@ -255,6 +277,7 @@ static void scale_stream(struct controller *c, struct scaling_input *in)
     keep_move(c, s, plan.move);
     report_capacity(c, s, plan.capacity);
     report_hot_keys(c, in);
+    warn_if_held_back(c, in, &plan);
     unsigned begun = 0;
     while (begun < plan.n_steps && s->n_reshards + begun < RESHARDS_MAX &&
            propose_scaling_step(c, s, &plan.steps[begun])) {

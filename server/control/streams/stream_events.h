@@ -41,6 +41,7 @@ struct stream_events {
     struct stream_event *last;                 /* the n most recent events, oldest first */
     unsigned n;
     struct log_limit hot_keys;
+    uint64_t next_warning_ms; /* the earliest time to log again that the stream cannot grow */
     struct scaling_meter meter;
     struct scaling_move move;
     uint32_t partitions_max; /* on the way to the last requested shard count; 0: that count */

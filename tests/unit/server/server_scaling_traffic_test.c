@@ -329,6 +329,7 @@ static unsigned count_shards_for_spike(double rate, unsigned seconds, bool saves
     m->traffic.pattern.rate = 2;
     run_seconds(m, 600);
     unsigned n = m->traffic.most_shards;
+    assert_int_equal(m->plan.wanted, n); /* `sluice stream explain` promises no further split */
     close_stream(m);
     return n;
 }

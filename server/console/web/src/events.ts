@@ -9,7 +9,7 @@ export interface TimelineEvent {
 }
 
 const reasons: Record<string, string> = {
-  HOT_SHARD: "the load was near the limit",
+  HOT_SHARD: "a shard was above its limit",
   CAPACITY: "the stream needed more capacity",
   COLD: "the load was low",
   MAXIMUM: "the stream was above its maximum",

@@ -250,6 +250,9 @@ STORY(throttled_batches_are_counted)
     CHECK(is_near((int64_t)rates.refused_bytes_per_s, (int64_t)RATE * RECORD));
     CHECK(
         is_near((int64_t)(rates.bytes_per_s - rates.refused_bytes_per_s), (int64_t)RATE * RECORD));
+    CHECK(is_near((int64_t)rates.kafka_records_per_s, RATE) && rates.overload > 1);
+    struct heat_key keys[HEAT_KEYS];
+    CHECK(heat_keys(shard_on(w, 0)->heat, 0, keys) == 0); /* the records have no keys */
 }
 
 /* ---- several writers ---- */
