@@ -19,6 +19,7 @@
 #include "server/shard/overload.h"
 #include "server/state/hash_position.h"
 
+enum { CLUSTER_KEYS = 4 };
 enum heat_dimension { BYTES, RECORDS, DIMENSIONS };
 #define GROWTH_MAX 1048576.0 /* weight after 20 half-lives, at which the sums are rescaled */
 
@@ -230,6 +231,14 @@ static void add_draw(struct heat *h, const struct batch_draw *d, bool is_kafka, 
     h->ranks[key] += (float)(load[leads] / h->limit_per_s[leads]);
 }
 
+/* Returns the seconds of the shard's limit that a batch takes. */
+static double batch_load_s(const struct heat *h, const struct batch_header *batch, bool is_kafka)
+{
+    double by_bytes = batch_header_weight(batch) / h->limit_per_s[BYTES];
+    double by_records = is_kafka ? 0 : batch->record_count / h->limit_per_s[RECORDS];
+    return by_bytes > by_records ? by_bytes : by_records;
+}
+
 void heat_add(struct heat *h, const struct batch_header *batch, bool is_kafka)
 {
     double bytes = batch_header_weight(batch), records = is_kafka ? 0 : batch->record_count;
@@ -239,8 +248,7 @@ void heat_add(struct heat *h, const struct batch_header *batch, bool is_kafka)
         h->kafka[BYTES] += h->unit * bytes;
         h->kafka[RECORDS] += h->unit * batch->record_count;
     }
-    double by_bytes = bytes / h->limit_per_s[BYTES], by_records = records / h->limit_per_s[RECORDS];
-    overload_add(&h->overload, by_bytes > by_records ? by_bytes : by_records, h->window_ms);
+    overload_add(&h->overload, batch_load_s(h, batch, is_kafka), h->window_ms);
     for (unsigned i = 0; i < h->draws.n; i++) {
         add_draw(h, &h->draws.draws[i], is_kafka, h->unit * h->sample_every, dominant_dimension(h));
     }
@@ -260,6 +268,7 @@ void heat_refuse(struct heat *h, const struct batch_header *batch, bool is_kafka
     }
     h->refused_bits = refused_bits_at(h, now_ms / 1000) | 1;
     h->refused_ms = now_ms;
+    overload_refuse(&h->overload, batch_load_s(h, batch, is_kafka));
     h->refused[BYTES] += h->unit * batch_header_weight(batch);
     *(is_kafka ? &h->kafka_refused : &h->refused[RECORDS]) += h->unit * batch->record_count;
 }
@@ -371,7 +380,8 @@ static int by_hash(const void *a, const void *b)
     return hash_compare(&x->hash, &y->hash);
 }
 
-/* Tracked keys count at their exact positions; the rest of each bucket is assumed to be uniform. */
+/* Tracked keys count at their exact positions; the rest of each bucket is assumed to be uniform.
+ * Several keys in one bucket show that its load is clustered, and then serve as its samples. */
 unsigned heat_cuts(const struct heat *h, unsigned n, struct hash128 *out)
 {
     sluice_assert(n <= HEAT_CUTS);
@@ -395,6 +405,12 @@ unsigned heat_cuts(const struct heat *h, unsigned n, struct hash128 *out)
         for (; end_key < n_keys && hash_to_position(&keys[end_key].hash) - first - from < width;
              end_key++) {
             rest -= keys[end_key].load;
+        }
+        if (end_key - next >= CLUSTER_KEYS && rest > 0) {
+            for (unsigned k = next; k < end_key; k++) {
+                keys[k].load += rest / (end_key - next);
+            }
+            rest = 0;
         }
         double density = to > from && rest > 0 ? rest / (double)(to - from) : 0;
         for (; next < end_key; next++) {

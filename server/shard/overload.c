@@ -28,6 +28,11 @@ void overload_add(struct overload *o, double load_s, uint64_t now_ms)
     }
 }
 
+void overload_refuse(struct overload *o, double load_s)
+{
+    o->later_s = fmax(o->later_s - load_s, 0);
+}
+
 double overload_measure(const struct overload *o, uint64_t now_ms, double *excess_s)
 {
     double chance_s = fmin(CHANCE_BATCHES * o->largest_s, EXCESS_MAX_S / 2.0);

@@ -16,13 +16,16 @@ struct overload {
     uint64_t began_ms, added_ms, peak_ms;
     double excess_s, peak_s;
     double largest_s; /* of the batches */
-    double later_s;   /* the load after the first second, which may have been a burst */
+    double later_s;   /* the accepted load after the first second, which may have been a burst */
 };
 
 /* Adds a batch that takes `load_s` seconds of the limit. */
 void overload_add(struct overload *o, double load_s, uint64_t now_ms);
-/* Returns the average load as a multiple of the limit, and sets *excess_s. Both are 0 unless the
- * shard is overloaded. */
+/* Notes that a batch which was just added is throttled. A client may repeat it any number of times,
+ * so it shows that there is an overload, but not its size. */
+void overload_refuse(struct overload *o, double load_s);
+/* Returns the average accepted load as a multiple of the limit, at least 1, and sets *excess_s.
+ * Both are 0 unless the shard is overloaded. */
 double overload_measure(const struct overload *o, uint64_t now_ms, double *excess_s);
 
 #endif

@@ -24,11 +24,16 @@ static void configure_bucket(const struct shard *s, struct quota *bucket, uint64
     quota_resize(bucket, rate, rate * seconds, env_now_ms(s->lane->env));
 }
 
+static bool saves_capacity(const struct shard *s)
+{
+    return s->lane->settings.saved_capacity_s != 0;
+}
+
 /* On the way to a shard count, a shard may stand for several wanted ones (reshard_steps.h). */
 static uint32_t find_limit_percent(const struct shard *s, const struct map_stream *stream)
 {
     if (stream->on_demand) {
-        return map_scaling_limit_percent(stream, env_wall_ms(s->lane->env));
+        return map_scaling_limit_percent(stream, saves_capacity(s), env_wall_ms(s->lane->env));
     }
     const struct shard_identity *i = &s->state.identity;
     double width = ldexp((double)(hash_to_position(&i->last) - hash_to_position(&i->first)), -128);
@@ -49,7 +54,8 @@ void shard_capacity_refresh(struct shard *s)
         map != NULL ? cluster_map_stream_by_id(map, s->state.identity.stream_id) : NULL;
     c->map_version = version;
     c->on_demand = stream != NULL && stream->on_demand;
-    c->raised_until_ms = c->on_demand ? stream->scaling_paused_until_ms : 0;
+    c->raised_until_ms =
+        stream != NULL ? map_scaling_raised_until_ms(stream, saves_capacity(s)) : 0;
     c->percent = stream != NULL ? find_limit_percent(s, stream) : NOMINAL_PERCENT;
     const struct settings *set = &s->lane->settings;
     configure_bucket(s, &c->bytes, set->shard_bytes_per_s);

@@ -1,8 +1,8 @@
 /* shard_capacity.h: the token buckets of a shard's throughput limits.
  *
  * A provisioned shard has the cluster's rates, and saves one second of them. An on-demand shard
- * saves `saved-capacity-s` seconds, and starts with all of them. While keyed Kafka writes forbid
- * splits, its rates are its share of what the stream's maximum of shards would provide.
+ * saves `saved-capacity-s` seconds, and starts with all of them. While splits cannot help Kafka
+ * producers, its rates are its share of what the stream's maximum of shards would provide.
  *
  * Kafka's puts are never refused, because a retry could reorder them. They overdraw the limit on
  * bytes, and their front slows the producer down. Meanwhile, other puts keep half of the rate.
@@ -29,7 +29,7 @@ struct shard_capacity {
     bool overdrawn;       /* a Kafka put has overdrawn `bytes`, which has admitted no other since */
     bool on_demand;
     uint64_t map_version;
-    uint64_t raised_until_ms; /* the end of the last pause for keyed Kafka writes, or 0 */
+    uint64_t raised_until_ms; /* see map_scaling_raised_until_ms() */
     uint32_t percent;         /* the rates in effect, relative to the settings */
 };
 

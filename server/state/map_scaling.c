@@ -7,7 +7,7 @@
 #include "proto/base.h"
 #include "server/state/controller_entry.h"
 
-enum { HAS_LIMITS = 128 };
+enum { HAS_LIMITS = 128, KAFKA_REFRESH_MS = 300000 /* the default of metadata.max.age.ms */ };
 
 static bool has_limits(const struct scaling_limits *l)
 {
@@ -117,9 +117,19 @@ void map_scaling_pause_merges(struct map_scaling **s, uint64_t until_ms)
     copy_for_write(s)->limits.merges_paused_until_ms = until_ms;
 }
 
-uint32_t map_scaling_limit_percent(const struct map_stream *s, uint64_t now_ms)
+uint64_t map_scaling_raised_until_ms(const struct map_stream *s, bool saves)
 {
-    if (now_ms >= s->scaling_paused_until_ms || s->n_open == 0) {
+    const struct map_scaling *m = s->scaling;
+    uint64_t refreshed_ms =
+        saves && m != NULL && m->n_decisions > 0
+            ? min_u64(m->split_ms + KAFKA_REFRESH_MS, m->limits.merges_paused_until_ms)
+            : 0;
+    return s->on_demand ? max_u64(s->scaling_paused_until_ms, refreshed_ms) : 0;
+}
+
+uint32_t map_scaling_limit_percent(const struct map_stream *s, bool saves, uint64_t now_ms)
+{
+    if (now_ms >= map_scaling_raised_until_ms(s, saves) || s->n_open == 0) {
         return 100;
     }
     uint32_t max = map_scaling_limits(s->scaling).max_shards;

@@ -82,9 +82,13 @@ static inline struct scaling_limits map_scaling_limits(const struct map_scaling 
 }
 
 struct map_stream;
-/* Returns the limits of an on-demand stream's shards as a percentage of the cluster's. While keyed
- * Kafka writes forbid splits, the open shards share the capacity of the stream's maximum. */
-uint32_t map_scaling_limit_percent(const struct map_stream *s, uint64_t now_ms);
+/* Returns the time until which splits cannot relieve an on-demand stream of Kafka's load, or 0.
+ * Keyed writes forbid splits. Other producers find new partitions only after minutes, for which a
+ * cluster that `saves` capacity makes up. */
+uint64_t map_scaling_raised_until_ms(const struct map_stream *s, bool saves);
+/* Returns the limits of the stream's shards as a percentage of the cluster's. Until that time, the
+ * open shards share the capacity of the stream's maximum. */
+uint32_t map_scaling_limit_percent(const struct map_stream *s, bool saves, uint64_t now_ms);
 
 void map_scaling_encode(const struct map_scaling *s, struct out_buffer *out);
 struct map_scaling *map_scaling_decode(struct cursor *c); /* errors are recorded in the cursor */

@@ -17,7 +17,8 @@ enum {
      * shard is about to throttle. Two splits isolate the key. */
     REST_PERMILLE = 300,
     REST_URGENT_PERMILLE = 1,
-    URGENT_S = 20,              /* covers a split during which the controller's leader fails */
+    SATURATED_MAX_PERMILLE = 1500, /* more load of a throttling shard may be retries */
+    URGENT_S = 20,                 /* covers a split during which the controller's leader fails */
     MOVE_AFTER_S = 60,          /* the overload at which a stream at its maximum moves boundaries */
     SURPLUS_PARTS = 16,         /* the measured demand may vary by one such part without a change */
     PERIOD_MAX_MS = 3 * 3600000 /* bursts that are further apart are unrelated */
@@ -181,7 +182,7 @@ static unsigned apportion_parts(struct scaling_draft *d, uint64_t count)
         const struct scaling_shard *x = &in->shards[i];
         bool splits = !in->splits_paused && needs_split(in, x);
         d->parts[i] = 1;
-        d->weights[i] = splits ? x->overload_permille : 0;
+        d->weights[i] = splits ? fmax(x->overload_permille, x->load_permille) : 0;
         overloaded += splits;
     }
     if (overloaded > 0) {
@@ -283,8 +284,7 @@ static bool needs_relief(const struct scaling_input *in, const struct scaling_sh
            (is_urgent(in, x) || (uint64_t)x->overload_s * in->scale >= MOVE_AFTER_S);
 }
 
-/* Returns the shard's weight in a move, or a negative one if its boundaries should stay. How far a
- * throttling shard is above its limit is unknown. */
+/* Returns the shard's weight in a move, or a negative one if its boundaries should stay. */
 static double weigh_for_move(const struct scaling_input *in, const struct scaling_shard *x)
 {
     bool is_fixed = !is_measured(x) || (x->load_permille > COLD_PERMILLE &&
@@ -293,7 +293,8 @@ static double weigh_for_move(const struct scaling_input *in, const struct scalin
         return -1;
     }
     bool saturated = x->throttling && x->overload_permille != 0;
-    return saturated ? fmin(x->overload_permille, 1500) : scaling_load_demand(x, in->limits);
+    return saturated ? fmin(fmax(x->load_permille, SCALING_LIMIT_PERMILLE), SATURATED_MAX_PERMILLE)
+                     : scaling_load_demand(x, in->limits);
 }
 
 /* Balances the fewest shards around shard `hot` that can share its load. Returns false, without a

@@ -339,6 +339,17 @@ static bool is_warm_up_waiting(const Sluice__StreamLoadReply *r)
            r->now_ms >= last_ms + WARM_UP_GAP_MS;
 }
 
+static void print_raised_limits(const Sluice__StreamLoadReply *r)
+{
+    if (r->limit_percent > 100 && r->max_shards == 0) {
+        printf("For Kafka producers, its shards now have practically no limits, because it has no "
+               "maximum.\n");
+    } else if (r->limit_percent > 100) {
+        printf("For Kafka producers, each shard now has %.4g times the usual limits.\n",
+               r->limit_percent / 100.0);
+    }
+}
+
 static int run_explain(struct cli *c)
 {
     Sluice__StreamLoadReply *r;
@@ -374,13 +385,6 @@ static int run_explain(struct cli *c)
         if (r->paused_until_ms != 0) {
             cli_time_text(r->paused_until_ms, until);
             printf("Scaling is paused until %s because of Kafka writes.\n", until);
-            if (r->limit_percent > 100 && r->max_shards == 0) {
-                printf("Meanwhile, its shards have practically no limits, because it has no "
-                       "maximum.\n");
-            } else if (r->limit_percent > 100) {
-                printf("Meanwhile, each shard has %.4g times the usual limits.\n",
-                       r->limit_percent / 100.0);
-            }
             if (is_warm_up_waiting(r)) {
                 printf("The warm throughput of %u MiB/s waits for the end of the pause, because "
                        "new shards would move keys. To accept that, add Kafka partitions.\n",
@@ -390,6 +394,7 @@ static int run_explain(struct cli *c)
             cli_time_text(r->merges_paused_until_ms, until);
             printf("Merges are paused until %s because Kafka clients use the partitions.\n", until);
         }
+        print_raised_limits(r);
         bool grows = r->wanted_shards > r->n_shards && r->paused_until_ms == 0;
         puts(r->n_next > 0 ? "Next:"
              : grows       ? "More splits follow. Those for its load wait until a shard is a "

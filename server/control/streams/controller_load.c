@@ -96,7 +96,8 @@ static void add_plan(const struct controller *c, const struct scaling_input *in,
     x->reply.needed_shards = plan->needed;
     if (!in->stream->settings.limits_off) {
         x->reply.saved_capacity_s = in->saved_s;
-        x->reply.limit_percent = map_scaling_limit_percent(in->stream, x->reply.now_ms);
+        x->reply.limit_percent =
+            map_scaling_limit_percent(in->stream, in->saved_s != 0, x->reply.now_ms);
     }
     x->reply.split_middle = scaling_at_middle(c);
     for (unsigned i = 0; i < plan->n_steps; i++) {
@@ -195,7 +196,8 @@ void call_load(struct call *call)
 static void collect_stream_stats(const struct controller *c, const struct map_stream *s,
                                  struct stream_stats *out)
 {
-    uint32_t percent = s->on_demand ? map_scaling_limit_percent(s, env_wall_ms(c->o.env)) : 100;
+    uint32_t percent =
+        map_scaling_limit_percent(s, c->settings->saved_capacity_s != 0, env_wall_ms(c->o.env));
     out->on_demand = s->on_demand;
     out->open = s->n_open;
     out->max_shards = map_scaling_limits(s->scaling).max_shards;

@@ -33,6 +33,7 @@ struct traffic_pattern {
     unsigned period_s; /* one second of `rate` is sent at once, in this interval */
     unsigned day_s;    /* the rate follows a sine wave, between a tenth and all of `rate` */
     bool skewed;       /* 80 % of the records are in 1/64 of the hash keys */
+    bool narrow;       /* all hash keys are below 2^84 */
     bool retries;      /* after 0.1 to 1 s; otherwise a refused record is dropped */
     bool large;        /* each record takes LARGE_PERCENT of a shard's limit on bytes */
     unsigned max_shards;
@@ -47,6 +48,7 @@ static const struct traffic_pattern traffic_patterns[] = {
     {"spike", 40, .rate = 40, .settle_s = 60},
     {"daily", 10, .rate = 10, .day_s = 1440},
     {"skew", 10, .rate = 10, .skewed = true, .settle_s = 90},
+    {"narrow", 6, .rate = 6, .narrow = true, .settle_s = 90},
     {"hot-key", 5, .rate = 3, .hot_key = 3, .settle_s = 90},
     {"moving-key", 5, .rate = 3, .hot_key = 3, .key_s = 200},
     {"large-records", 4, .rate = 3.44, .large = true},
@@ -114,6 +116,7 @@ static inline void traffic_create(struct traffic_source *t, double count, bool h
     for (unsigned i = 0; i < count; i++, t->created++) {
         uint64_t high = hot ? UINT64_MAX / 3 + t->key_offset : traffic_random(t);
         high = t->pattern.skewed && traffic_random(t) % 5 != 0 ? high / 64 : high;
+        high = t->pattern.narrow ? high >> 44 : high;
         struct traffic_record r = {.counts = !hot};
         put_u64(r.key.b, __builtin_bswap64(high));
         traffic_enqueue(t, r);

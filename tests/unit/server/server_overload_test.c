@@ -64,11 +64,28 @@ static void an_overload_ends_with_its_load(void **state)
     }
 }
 
+static void retries_do_not_enlarge_an_overload(void **state)
+{
+    (void)state;
+    struct overload o = {0};
+    for (uint64_t ms = START_MS; ms <= START_MS + 20000; ms += 125) {
+        for (unsigned i = 0; i < 10; i++) {
+            overload_add(&o, 0.125, ms);
+            if (i > 1) {
+                overload_refuse(&o, 0.125);
+            }
+        }
+    }
+    double excess_s;
+    assert_float_equal(overload_measure(&o, START_MS + 20000, &excess_s), 2, 0.01);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(only_an_average_above_the_limit_is_an_overload),
         cmocka_unit_test(an_overload_ends_with_its_load),
+        cmocka_unit_test(retries_do_not_enlarge_an_overload),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

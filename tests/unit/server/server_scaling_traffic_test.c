@@ -228,7 +228,7 @@ static bool pattern_is_served(const struct traffic_pattern *p, uint64_t seed, bo
 {
     struct modeled_stream *m = open_stream(*p, seed, saves);
     uint64_t half_s = p->day_s != 0 ? 2 * p->day_s : getenv("SEEDS") != NULL ? HOUR_S : 600;
-    run_seconds(m, half_s);
+    run_seconds(m, p->narrow ? 3 * half_s : half_s); /* few samples make its boundaries coarse */
     m->reshards = 0;
     run_seconds(m, half_s);
     bool served = traffic_report(&m->traffic) && (m->reshards == 0 || p->key_s != 0);

@@ -135,12 +135,41 @@ STORY(keyed_kafka_writes_raise_the_limits_instead_of_splitting)
     CHECK(is_about(count_reads(w, end, 100), 2));
 }
 
+static void tune_real_time(struct settings *s, unsigned node)
+{
+    tune(s, node);
+    s->time_scale = 1;
+}
+
+STORY(a_split_raises_the_limits_while_producers_find_its_partition)
+{
+    w->tune = tune_real_time;
+    struct kafka_client *c = open_topic(w, 3);
+    struct test_batch b = {0};
+    add_record(&b, 0, fields_of(NULL, "v", 1));
+    set_mode(w, true, 1);
+    CHECK(produce(c, b)->error_code == 0);
+    set_mode(w, true, 12);
+    run_ms(w, 10000);
+    const struct map_stream *s = current_stream(w);
+    uint64_t split_ms = s->scaling->split_ms;
+    CHECK(s->n_open == 4 && map_scaling_limit_percent(s, true, split_ms + 299999) == 300);
+    CHECK(map_scaling_limit_percent(s, true, split_ms + 300000) == 100);
+    CHECK(map_scaling_limit_percent(s, false, split_ms) == 100);
+    CHECK(produce(c, b)->error_code == 0);
+    w->group = s->open[0]->group;
+    CHECK(shard_on(w, leader(w))->capacity.bytes.rate == 3ull * UNIT);
+    run_ms(w, 300000);
+    CHECK(produce(c, b)->error_code == 0 && shard_on(w, leader(w))->capacity.bytes.rate == UNIT);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(only_an_on_demand_shard_saves_capacity),
         cmocka_unit_test(a_closed_on_demand_shard_limits_only_the_calls),
         cmocka_unit_test(keyed_kafka_writes_raise_the_limits_instead_of_splitting),
+        cmocka_unit_test(a_split_raises_the_limits_while_producers_find_its_partition),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
