@@ -193,16 +193,15 @@ static unsigned apportion_parts(struct scaling_draft *d, uint64_t count)
     return overloaded;
 }
 
-/* Only the next generation's boundary is chosen, because its children measure the load better. An
- * overloaded shard is halved, so that the saved capacity of both children lasts equally long. */
+/* Only the next generation's boundary is chosen, because its children measure the load better. A
+ * load is halved, so that the saved capacity of both children lasts equally long if it rises. */
 static struct hash128 choose_split_point(const struct scaling_draft *d, unsigned i)
 {
     const struct scaling_shard *x = &d->in->shards[i];
-    bool overloaded = needs_split(d->in, x);
-    unsigned parts = overloaded ? 2 : d->parts[i], lower = parts / 2;
-    bool by_load = overloaded || 2 * divisible_load(d->in, x) >= d->weights[i];
-    return by_load && x->n_cuts > 0 ? scaling_load_cut(x, (double)lower / parts)
-                                    : scaling_load_cut_by_width(x, lower, parts);
+    bool by_load = needs_split(d->in, x) || 2 * divisible_load(d->in, x) >= d->weights[i];
+    unsigned parts = by_load ? 2 : d->parts[i];
+    return by_load && x->n_cuts > 0 ? scaling_load_cut(x, 0.5)
+                                    : scaling_load_cut_by_width(x, parts / 2, parts);
 }
 
 static void list_boundaries(struct scaling_draft *d, bool spaced)
