@@ -71,7 +71,7 @@ static void reauthorize_topics(struct kafka_fetch *f)
 
 /* The reads for one response can reach different replicas. One that lags still reports a
  * transaction as open after another has returned its committed records. */
-static int64_t held_stable_offset(const struct fetch_partition *p)
+int64_t fetch_held_stable_offset(const struct fetch_partition *p)
 {
     uint64_t decided = !p->read.link.uncommitted && p->encoder.len > 0 ? p->encoder.next_offset : 0;
     return (int64_t)max_u64((uint64_t)p->hold.stable, decided);
@@ -102,7 +102,7 @@ static void fill_partition(struct fetch_partition *p, bool timed_out)
     }
     out->last_stable_offset = out->high_watermark;
     if (p->hold.active && out->error_code == 0) {
-        out->last_stable_offset = held_stable_offset(p);
+        out->last_stable_offset = fetch_held_stable_offset(p);
         if (out->high_watermark <= p->hold.stable) { /* the last shard has not replied */
             out->high_watermark = p->hold.stable + 1;
         }

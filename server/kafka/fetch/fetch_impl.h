@@ -94,6 +94,8 @@ void fetch_add_partition(struct kafka_fetch *f, struct fetch_partition *p,
 void fetch_schedule(struct kafka_fetch *f);
 /* Ends the partition with an error or after a redirect, and shortens the request's wait. */
 void fetch_fail_partition(struct fetch_partition *p, int16_t error);
+/* Returns the last stable offset to report for a partition that has an open transaction. */
+int64_t fetch_held_stable_offset(const struct fetch_partition *p);
 
 void fetch_partition_set_state(struct fetch_partition *p, enum fetch_partition_state state);
 /* Starts on a queued partition. Returns false if reads in flight have reserved the space. */
