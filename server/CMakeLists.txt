@@ -1,7 +1,7 @@
 add_subdirectory(aws)
 
 # A library plus a thin main.c, so that many nodes can live in one process (the simulator).
-file(GLOB SERVER_SOURCES CONFIGURE_DEPENDS *.c access/*.c application/*.c audit/*.c aws/*/*.c compaction/*.c codec/*.c console/*.c control/*.c control/*/*.c front/*.c http/*.c kafka/*.c kafka/*/*.c keys/*.c lane/*.c native/*.c node/*.c oidc/*.c partition/*.c placement/*.c policy/*.c shard/*.c state/*.c tiering/*/*.c work/*.c)
+file(GLOB SERVER_SOURCES CONFIGURE_DEPENDS *.c access/*.c application/*.c audit/*.c aws/*/*.c compaction/*.c codec/*.c console/*.c control/*.c control/*/*.c front/*.c http/*.c kafka/*.c kafka/*/*.c keys/*.c lane/*.c native/*.c node/*.c oidc/*.c partition/*.c placement/*.c policy/*.c shard/*.c state/*.c state/*/*.c tiering/*/*.c work/*.c)
 list(FILTER SERVER_SOURCES EXCLUDE REGEX "/(main|object_store_sim)\\.c$")
 if(SERVER_SOURCES)
     add_library(sluice_server STATIC ${SERVER_SOURCES})

@@ -15,8 +15,8 @@
 #include "server/access/managed_policy.h"
 #include "server/keys/keyring.h"
 #include "server/keys/secret.h"
-#include "server/state/quota_state.h"
-#include "server/state/freed_names.h"
+#include "server/state/accounts/quota_state.h"
+#include "server/state/accounts/freed_names.h"
 #include "storage/env_tls.h"
 
 /* ---- objects ---- */

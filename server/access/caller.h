@@ -57,7 +57,7 @@ struct caller {
              uint64_t name_freed_ms; struct caller_session session; } worker;
     uint64_t ticket_until_ms;                 /* a worker with his ticket, good until then by the wall clock: it may only read streams (ticket.h). 0: he came himself */
     struct caller_session session;
-    uint64_t name_freed_ms; /* distinguishes users of the same name (server/state/freed_names.h) */
+    uint64_t name_freed_ms; /* distinguishes users of the same name (server/state/accounts/freed_names.h) */
     struct caller_person person; /* of `session`; for a job, of the worker's session */
 };
 

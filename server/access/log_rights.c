@@ -10,7 +10,7 @@
 #include "proto/util/strbuf.h"
 #include "server/access/job_role.h"
 #include "server/state/access_state.h"
-#include "server/state/map_log_group.h"
+#include "server/state/map/map_log_group.h"
 
 static int decide_on_group(const struct rights *r, const struct log_question *q, bool needs_allow,
                            struct rights_asked *asked, char reason[ERR_MAX])

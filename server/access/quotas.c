@@ -2,7 +2,7 @@
 #include "server/access/quotas.h"
 
 #include "server/access/access_impl.h"
-#include "server/state/quota_state.h"
+#include "server/state/accounts/quota_state.h"
 
 bool quotas_any(const struct access *a)
 {

@@ -27,7 +27,7 @@
 #include "proto/internal_stream.h"
 #include "proto/util/err.h"
 #include "server/state/key_state.h"
-#include "server/state/map_compaction.h"
+#include "server/state/map/map_compaction.h"
 #include "sluice.pb-c.h"
 
 /* What one action is done to. */

@@ -4,7 +4,7 @@
 #include "server/application/lease_expiry.h"
 #include "server/application/leases_impl.h"
 #include "server/shard/dedupe.h"
-#include "server/state/map_internal.h"
+#include "server/state/map/map_internal.h"
 
 bool leases_may_start_undecided(const struct leases *t)
 {

@@ -30,7 +30,7 @@
 #include "server/console/console_impl.h"
 #include "server/console/records_decode.h"
 #include "server/lane/traffic.h"
-#include "server/state/map_compaction.h"
+#include "server/state/map/map_compaction.h"
 #include "sluice.pb-c.h"
 
 enum {

@@ -7,7 +7,7 @@
 #include "client/common/json_values.h"
 #include "proto/record_formats.h"
 #include "proto/unpack.h"
-#include "server/state/map_columns.h"
+#include "server/state/map/map_columns.h"
 #include "server/work/work.h"
 
 enum { RECORDS_MAX = 2000, BYTES_MAX = 3 << 20 }; /* of one task, which is one message */

@@ -6,8 +6,8 @@
 
 #include "server/control/controller_impl.h"
 #include "server/kafka_listeners.h"
-#include "server/state/long_hosts.h"
-#include "server/state/map_listeners.h"
+#include "server/state/map/long_hosts.h"
+#include "server/state/map/map_listeners.h"
 
 static void add_message(struct listener_messages *memory, size_t *n, const char *name,
                         const char *security, const char *host, uint16_t port)

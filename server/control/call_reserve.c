@@ -1,5 +1,6 @@
 /* call_reserve.c: recognizes the requests that can revoke access, which may use the reserve
- * (server/state/reserve.h). A policy can restrict access if it has a Deny or replaces another. */
+ * (server/state/accounts/reserve.h). A policy can restrict access if it has a Deny or replaces
+ * another. */
 #include <stdlib.h>
 
 #include "proto/kafka_acl.h"

@@ -18,8 +18,8 @@
 #include "server/control/peer_client.h"
 #include "server/lane/node_shared.h"
 #include "server/state/cluster_map.h"
-#include "server/state/map_scaling.h"
-#include "server/state/usage_report.h"
+#include "server/state/map/map_scaling.h"
+#include "server/state/usage/usage_report.h"
 #include "server/tiering/store/backup_capture.h"
 #include "sluice.pb-c.h"
 

@@ -22,7 +22,7 @@
 #include "server/tiering/store/point_request.h"
 #include "proto/unpack.h"
 #include "proto/util/err.h"
-#include "server/state/quota_state.h"
+#include "server/state/accounts/quota_state.h"
 
 #include <stdlib.h>
 #include <string.h>

@@ -22,7 +22,7 @@
 #include "server/policy/policy.h"
 #include "server/policy/policy_retire.h"
 #include "server/state/tag_text.h"
-#include "server/state/map_compaction.h"
+#include "server/state/map/map_compaction.h"
 
 /* ---- checks: 0, or a code with *why ---- */
 

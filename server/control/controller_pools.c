@@ -3,7 +3,7 @@
 
 #include "server/access/session_policy.h"
 #include "server/lane/lane_pools.h"
-#include "server/state/usage_ledger.h"
+#include "server/state/usage/usage_ledger.h"
 
 enum {
     /* The other requests to a peer are for reports and for the status of jobs. */

@@ -26,7 +26,7 @@
 #include "server/keys/keys.h"
 #include "server/lane/lane.h"
 #include "server/lane/stall.h"
-#include "server/state/quota_state.h"
+#include "server/state/accounts/quota_state.h"
 
 enum { HEAT_TOLD_PERMILLE = 300, HEAT_TOLD_MS = 4000 };
 enum { SENT_DELETED_MAX = 1024 };

@@ -12,8 +12,8 @@
 #include "server/control/placement/placement.h"
 #include "server/control/placement/stream_replicas.h"
 #include "server/control/streams/streams.h"
-#include "server/state/map_migration.h"
-#include "server/state/replica_count.h"
+#include "server/state/map/map_migration.h"
+#include "server/state/map/replica_count.h"
 #include "server/tiering/control/store_control.h"
 #include "server/tiering/control/store_guard.h"
 
@@ -25,7 +25,7 @@
 #include "proto/util/err.h"
 #include "server/control/addresses.h"
 #include "server/control/quotas/quotas.h"
-#include "server/state/scaling_plan.h"
+#include "server/state/scaling/scaling_plan.h"
 
 /* What to do when the proposal's end is known: each kind has its own. */
 struct lead {

@@ -16,8 +16,8 @@
 #include "server/control/placement/placement.h"
 #include "server/control/placement/stream_replicas.h"
 #include "server/tiering/control/store_control.h"
-#include "server/state/replica_count.h"
-#include "server/state/usage_ledger.h"
+#include "server/state/map/replica_count.h"
+#include "server/state/usage/usage_ledger.h"
 
 enum { FIRST_REPORT_MS = 2000, OPEN_DELAY_MS = 1000 };
 

@@ -29,7 +29,7 @@
 #include "proto/util/err.h"
 #include "raft/group_voters.h"
 #include "server/control/quotas/quotas.h"
-#include "server/state/map_internal.h"
+#include "server/state/map/map_internal.h"
 
 enum { SCALING_MS = 1000, PASS_MS = 100, IDLE_PASS_MS = 1000, PROPOSALS_MAX = 64, CONTROLLER_CHANGE_PAUSE_MS = 1000, CAUGHT_UP_ENTRIES = 256,
        ORDER_TIMEOUT_MS = 60000 };

@@ -3,8 +3,8 @@
 
 #include "proto/internal_stream.h"
 #include "proto/unpack.h"
-#include "server/state/map_columns.h"
-#include "server/state/map_compaction.h"
+#include "server/state/map/map_columns.h"
+#include "server/state/map/map_compaction.h"
 #include "sluice.pb-c.h"
 
 enum {

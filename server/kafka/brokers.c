@@ -4,8 +4,8 @@
 #include "raft/group.h"
 #include "raft/links.h"
 #include "server/kafka/connection.h"
-#include "server/state/map_listeners.h"
-#include "server/state/replica_count.h"
+#include "server/state/map/map_listeners.h"
+#include "server/state/map/replica_count.h"
 
 enum { REMOTE_CHOICE_MS = 2000 };
 

@@ -2,7 +2,7 @@
  * the other nodes, so nothing else would reveal the mistake. */
 #include "server/kafka/brokers.h"
 #include "server/kafka/connection.h"
-#include "server/state/map_listeners.h"
+#include "server/state/map/map_listeners.h"
 
 enum { MISSING_GRACE_MS = 10000 }; /* nodes that start together publish their listeners sooner */
 

@@ -3,7 +3,7 @@
 
 #include "server/access/tenant.h"
 #include "server/kafka/connection.h"
-#include "server/state/stream_quota.h"
+#include "server/state/accounts/stream_quota.h"
 
 enum { PERIOD_MS = 60000 };
 enum warning_kind { STREAM_THROTTLED, USER_THROTTLED, QUOTA_REACHED };

@@ -1,5 +1,5 @@
 /* meters.h: a lane's measurements that have not yet been reported to the metric history
- * (server/state/metric_history.h). These are the AWS/Kinesis metrics of streams, shards and
+ * (server/state/history/metric_history.h). These are the AWS/Kinesis metrics of streams, shards and
  * consumers, and custom metrics from PutMetricData. Use only on the lane's thread. */
 #ifndef SLUICE_METERS_H
 #define SLUICE_METERS_H
@@ -7,7 +7,7 @@
 #include "proto/util/fair_pool.h"
 #include "proto/util/id_table.h"
 #include "server/state/cluster_map.h"
-#include "server/state/metric_history.h"
+#include "server/state/history/metric_history.h"
 
 /* X(field, "CloudWatch name", "unit"). The first METERS_OF_SHARD also exist per shard, in the order
  * of the bits of map_stream.metrics. */

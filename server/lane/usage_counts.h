@@ -1,12 +1,12 @@
 /* usage_counts.h: a lane's usage counters since the node started, per stream and registered
  * consumer. The counters only grow; the controller's ledger adds up the differences
- * (server/state/usage_ledger.h). Use only on the lane's thread. */
+ * (server/state/usage/usage_ledger.h). Use only on the lane's thread. */
 #ifndef SLUICE_USAGE_COUNTS_H
 #define SLUICE_USAGE_COUNTS_H
 
 #include "proto/util/id_table.h"
 #include "server/state/cluster_map.h"
-#include "server/state/usage_report.h"
+#include "server/state/usage/usage_report.h"
 
 enum { USAGE_RETAINED_REPORTS = 60 };
 

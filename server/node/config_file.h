@@ -5,7 +5,7 @@
 #ifndef SLUICE_CONFIG_FILE_H
 #define SLUICE_CONFIG_FILE_H
 
-#include "server/state/map_config.h"
+#include "server/state/map/map_config.h"
 #include "storage/env.h"
 
 #define CONFIG_FILE_NAME "cluster-settings"

@@ -14,7 +14,7 @@
 #include "server/node/node_config.h"
 #include "server/node/node_impl.h"
 #include "server/shard/shard.h"
-#include "server/state/map_migration.h"
+#include "server/state/map/map_migration.h"
 #include "server/tiering/shard/tier_scrub.h"
 #include "server/tiering/store/lane_store.h"
 #include "server/tiering/store/store_config.h"

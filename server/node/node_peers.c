@@ -12,7 +12,7 @@
 #include <string.h>
 
 #include "server/node/node_impl.h"
-#include "server/state/long_hosts.h"
+#include "server/state/map/long_hosts.h"
 
 static void peers_path(const struct node *n, const char *suffix, char out[1200])
 {

@@ -5,8 +5,8 @@
 #include "proto/error.h"
 #include "server/front/front.h"
 #include "server/lane/lane.h"
-#include "server/state/map_compaction.h"
-#include "server/state/map_partitions.h"
+#include "server/state/map/map_compaction.h"
+#include "server/state/map/map_partitions.h"
 #include "sluice.pb-c.h"
 
 struct partition_link;

@@ -7,8 +7,8 @@
 #include "server/partition/partition_read.h"
 
 #include "server/partition/partition_offsets.h"
-#include "server/state/map_migration.h"
-#include "server/state/restore_image.h"
+#include "server/state/map/map_migration.h"
+#include "server/state/restore/restore_image.h"
 
 enum { EXTRA_STEPS_MAX = 8 }; /* in addition to two for each shard */
 

@@ -3,7 +3,7 @@
 #include "server/partition/partition_stable.h"
 
 #include "server/shard/dedupe.h"
-#include "server/state/map_internal.h"
+#include "server/state/map/map_internal.h"
 
 static uint64_t *find_settled_slot(struct lane *l, uint64_t group)
 {

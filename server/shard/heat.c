@@ -17,7 +17,7 @@
 #include "proto/batch_extras.h"
 #include "proto/utf8.h"
 #include "server/shard/overload.h"
-#include "server/state/hash_position.h"
+#include "server/state/scaling/hash_position.h"
 
 enum { CLUSTER_KEYS = 4 };
 enum heat_dimension { BYTES, RECORDS, DIMENSIONS };

@@ -7,8 +7,8 @@
 #include "proto/batch_layout.h"
 #include "server/shard/heat.h"
 #include "server/shard/shard.h"
-#include "server/state/hash_position.h"
-#include "server/state/map_scaling.h"
+#include "server/state/scaling/hash_position.h"
+#include "server/state/map/map_scaling.h"
 
 enum {
     NOMINAL_PERCENT = 100,

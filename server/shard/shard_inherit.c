@@ -8,7 +8,7 @@
 #include "proto/util/cursor.h"
 #include "server/lane/node_call.h"
 #include "server/shard/shard.h"
-#include "server/state/map_partitions.h"
+#include "server/state/map/map_partitions.h"
 #include "sluice.pb-c.h"
 
 enum { PAGE_TIMEOUT_MS = 1000, PAGE_RETRY_MS = 11000, WARN_INTERVAL_MS = 10000 };

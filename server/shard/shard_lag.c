@@ -5,7 +5,7 @@
 
 #include "proto/batch_layout.h"
 #include "server/shard/shard_committed.h"
-#include "server/state/map_migration.h"
+#include "server/state/map/map_migration.h"
 
 enum { SCAN_BATCHES_MAX = 1024 }; /* the next scan continues */
 

@@ -6,7 +6,7 @@
 #include "server/shard/shard.h"
 #include "server/shard/shard_batches.h"
 #include "server/state/key_state.h"
-#include "server/state/map_internal.h"
+#include "server/state/map/map_internal.h"
 
 /* Returns the reason's buffer. It never moves, because reads and subscriptions point to it. */
 static char *get_reason_buffer(struct shard *s)

@@ -3,7 +3,7 @@
 
 #include "proto/batch_layout.h"
 #include "server/shard/shard_losses.h"
-#include "server/state/map_migration.h"
+#include "server/state/map/map_migration.h"
 
 bool shard_migration_is_finishing(const struct shard *s)
 {

@@ -25,8 +25,8 @@
 #include "sluice.pb-c.h"
 #include "server/tiering/store/lane_store.h"
 #include "server/tiering/store/store_role.h"
-#include "server/state/map_timestamps.h"
-#include "server/state/stream_quota.h"
+#include "server/state/map/map_timestamps.h"
+#include "server/state/accounts/stream_quota.h"
 
 static void answer_numbers(struct shard *s, struct request *r, const struct dedupe_numbers *n, bool duplicate)
 {

@@ -4,7 +4,7 @@
 #include <stdlib.h>
 
 #include "server/codec/kafka_batch.h"
-#include "server/state/stream_quota.h"
+#include "server/state/accounts/stream_quota.h"
 
 static bool holds_log_events(const struct shard *s)
 {

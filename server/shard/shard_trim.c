@@ -11,7 +11,7 @@
 #include "server/lane/upcalls.h"
 #include "server/shard/shard.h"
 #include "server/shard/shard_freeze.h"
-#include "server/state/shard_origin.h"
+#include "server/state/restore/shard_origin.h"
 #include "server/tiering/shard/tier_guard.h"
 #include "sluice.pb-c.h"
 

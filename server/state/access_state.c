@@ -7,7 +7,7 @@
 #include "proto/base.h"
 #include "proto/error.h"
 #include "proto/util/lower_bound.h"
-#include "server/state/freed_names.h"
+#include "server/state/accounts/freed_names.h"
 
 struct body { atomic_uint references; uint8_t bytes[]; };
 

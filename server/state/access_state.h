@@ -16,7 +16,7 @@
 
 #include "proto/feature_levels.h"
 #include "proto/util/cursor.h"
-#include "server/state/reserve.h"
+#include "server/state/accounts/reserve.h"
 
 enum access_type {
     ACCESS_USER = 1,    /* body: Sluice__UserInfo, with access keys (secrets sealed) and names of attached policies */

@@ -11,13 +11,13 @@
 #include "proto/util/lower_bound.h"
 #include "server/state/access_state.h"
 #include "server/state/key_state.h"
-#include "server/state/map_config.h"
-#include "server/state/map_listeners.h"
+#include "server/state/map/map_config.h"
+#include "server/state/map/map_listeners.h"
 #include "server/state/map_resource.h"
-#include "server/state/map_columns.h"
-#include "server/state/map_partitions.h"
-#include "server/state/map_scaling.h"
-#include "server/state/map_compaction.h"
+#include "server/state/map/map_columns.h"
+#include "server/state/map/map_partitions.h"
+#include "server/state/map/map_scaling.h"
+#include "server/state/map/map_compaction.h"
 
 struct map_index {
     struct id_table groups;         /* group -> struct map_shard */

@@ -138,8 +138,8 @@ struct stream_settings {
 enum { TAGS_MAX = 50, TAG_KEY_BYTES = 512, TAG_VALUE_BYTES = 1024, POLICY_BYTES = 20480, CONSUMERS_MAX = 50, ACCOUNTS_MAX = 1024 };
 struct map_tag { char *key, *value; };
 struct map_block;
-struct map_scaling;          /* server/state/map_scaling.h */
-struct map_columns;          /* server/state/map_columns.h */
+struct map_scaling;          /* server/state/map/map_scaling.h */
+struct map_columns;          /* server/state/map/map_columns.h */
 struct map_resource {
     struct map_tag *tags;
     unsigned n_tags;
@@ -214,8 +214,8 @@ struct map_stream {
 
 struct cluster_keys;         /* server/state/key_state.h */
 struct access_state;         /* server/state/access_state.h */
-struct map_config;           /* server/state/map_config.h */
-struct map_listeners;        /* server/state/map_listeners.h */
+struct map_config;           /* server/state/map/map_config.h */
+struct map_listeners;        /* server/state/map/map_listeners.h */
 
 struct map_account {
     char account[16];

@@ -2,8 +2,8 @@
 #include "server/state/controller_entry.h"
 
 #include "proto/error.h"
-#include "server/state/replica_count.h"
-#include "server/state/stream_quota.h"
+#include "server/state/map/replica_count.h"
+#include "server/state/accounts/stream_quota.h"
 
 /* The longest host with its port exceeds what a length of one byte can describe. */
 static void encode_endpoint(struct out_buffer *out, const char *text)

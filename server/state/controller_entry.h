@@ -119,13 +119,13 @@
 #include "proto/util/cursor.h"
 #include "server/state/access_state.h"
 #include "server/state/cluster_map.h"
-#include "server/state/metric_history.h"
+#include "server/state/history/metric_history.h"
 #include "server/state/key_state.h"
-#include "server/state/map_columns.h"
+#include "server/state/map/map_columns.h"
 #include "server/state/map_resource.h"
-#include "server/state/map_scaling.h"
-#include "server/state/topic_settings.h"
-#include "server/state/usage_report.h"
+#include "server/state/map/map_scaling.h"
+#include "server/state/map/topic_settings.h"
+#include "server/state/usage/usage_report.h"
 
 enum { CONTROLLER_ENTRY_VERSION = 1 };
 enum { ADOPT_IMAGE_MAX = 512 << 20, ADOPT_SMALL_IMAGE_MAX = 15 << 20 /* below level 15 */ };

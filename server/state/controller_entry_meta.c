@@ -1,9 +1,9 @@
 /* Encoding and decoding of the entries above feature level 1: what streams, consumers and accounts carry beside their shards; keys; users. */
 #include "server/state/controller_entry.h"
-#include "server/state/map_config.h"
-#include "server/state/map_listeners.h"
+#include "server/state/map/map_config.h"
+#include "server/state/map/map_listeners.h"
 
-#include "server/state/replica_count.h"
+#include "server/state/map/replica_count.h"
 
 static void encode_create_with(const struct controller_entry *e, struct out_buffer *out)
 {

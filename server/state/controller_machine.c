@@ -1,19 +1,19 @@
 /* The controller's state machine: nodes, the controller group's own members, remembered requests; streams and replicas are in
  * controller_machine_streams.c, tags, policies and consumers in controller_machine_meta.c, keys in controller_machine_keys.c, splits and merges in controller_machine_reshard.c, the snapshot in controller_snapshot.c. */
 #include "server/state/controller_machine_impl.h"
-#include "server/state/deleted_resources.h"
+#include "server/state/usage/deleted_resources.h"
 
 #include <stdlib.h>
 #include <string.h>
 
 #include "proto/base.h"
 #include "proto/error.h"
-#include "server/state/freed_names.h"
-#include "server/state/long_hosts.h"
-#include "server/state/map_config.h"
-#include "server/state/map_listeners.h"
+#include "server/state/accounts/freed_names.h"
+#include "server/state/map/long_hosts.h"
+#include "server/state/map/map_config.h"
+#include "server/state/map/map_listeners.h"
 #include "server/state/map_resource.h"
-#include "server/state/stream_quota.h"
+#include "server/state/accounts/stream_quota.h"
 
 static const uint8_t no_id[16];
 

@@ -7,11 +7,11 @@
 #include "proto/internal_stream.h"
 #include "server/state/controller_machine_impl.h"
 #include "server/state/key_draft.h"
-#include "server/state/map_config.h"
-#include "server/state/partition_chains.h"
-#include "server/state/restore_copy.h"
-#include "server/state/restore_image.h"
-#include "server/state/restore_lineage.h"
+#include "server/state/map/map_config.h"
+#include "server/state/map/partition_chains.h"
+#include "server/state/restore/restore_copy.h"
+#include "server/state/restore/restore_image.h"
+#include "server/state/restore/restore_lineage.h"
 
 static bool is_placed(const struct controller_machine *m, const struct map_stream *s)
 {

@@ -2,8 +2,8 @@
  * partition its first shard also adds the copy's shard, so no map has one without the other. */
 #include "proto/base.h"
 #include "server/state/controller_machine_impl.h"
-#include "server/state/map_compaction.h"
-#include "server/state/replica_count.h"
+#include "server/state/map/map_compaction.h"
+#include "server/state/map/replica_count.h"
 
 /* Returns the number of partitions up to the last one that has ever had a shard. */
 static unsigned count_used_partitions(const struct map_stream *s)

@@ -2,7 +2,7 @@
 #include "proto/base.h"
 #include "proto/error.h"
 #include "server/state/controller_machine_impl.h"
-#include "server/state/replica_count.h"
+#include "server/state/map/replica_count.h"
 
 /* The reconciler's entry may follow a request that it has not seen, and must not undo that. */
 static bool is_outdated(const struct map_stream *s, uint32_t replicas)

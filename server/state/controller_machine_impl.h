@@ -5,7 +5,7 @@
 #include "proto/feature_levels.h"
 #include "proto/util/id_table.h"
 #include "server/state/controller_machine.h"
-#include "server/state/usage_ledger.h"
+#include "server/state/usage/usage_ledger.h"
 
 enum { REQUESTS_REMEMBERED = 1024 };
 #define MACHINE_INDEX_MAX (1ull << 62)

@@ -7,9 +7,9 @@
 
 #include "proto/base.h"
 #include "proto/error.h"
-#include "server/state/deleted_principals.h"
+#include "server/state/accounts/deleted_principals.h"
 #include "server/state/map_resource.h"
-#include "server/state/partition_chains.h"
+#include "server/state/map/partition_chains.h"
 
 /* ---- tags and policies ---- */
 

@@ -17,7 +17,7 @@
 #include "proto/base.h"
 #include "proto/error.h"
 #include "server/settings.h"
-#include "server/state/partition_chains.h"
+#include "server/state/map/partition_chains.h"
 #include "server/state/reshard_plan.h"
 
 /* ---- the list of shards ---- */

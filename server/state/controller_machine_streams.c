@@ -9,10 +9,10 @@
 #include "proto/feature_levels.h"
 #include "proto/internal_stream.h"
 #include "proto/util/lower_bound.h"
-#include "server/state/map_compaction.h"
+#include "server/state/map/map_compaction.h"
 #include "server/state/map_resource.h"
-#include "server/state/partition_chains.h"
-#include "server/state/replica_count.h"
+#include "server/state/map/partition_chains.h"
+#include "server/state/map/replica_count.h"
 
 bool stream_name_ok(const char *name)
 {

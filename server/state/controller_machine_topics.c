@@ -4,9 +4,9 @@
 #include "proto/error.h"
 #include "proto/migration.h"
 #include "server/state/controller_machine_impl.h"
-#include "server/state/map_compaction.h"
-#include "server/state/map_listeners.h"
-#include "server/state/partition_chains.h"
+#include "server/state/map/map_compaction.h"
+#include "server/state/map/map_listeners.h"
+#include "server/state/map/partition_chains.h"
 
 void machine_node_kafka(struct controller_machine *m, const struct controller_entry *e,
                         struct controller_result *r)

@@ -39,13 +39,13 @@
 
 #include "proto/base.h"
 #include "proto/error.h"
-#include "server/state/map_config.h"
-#include "server/state/map_listeners.h"
+#include "server/state/map/map_config.h"
+#include "server/state/map/map_listeners.h"
 #include "server/state/map_resource.h"
-#include "server/state/partition_chains.h"
-#include "server/state/replica_count.h"
-#include "server/state/shard_origin.h"
-#include "server/state/stream_quota.h"
+#include "server/state/map/partition_chains.h"
+#include "server/state/map/replica_count.h"
+#include "server/state/restore/shard_origin.h"
+#include "server/state/accounts/stream_quota.h"
 
 enum { SNAPSHOT_VERSION = 10, SNAPSHOT_BEFORE_KAFKA = 9, SNAPSHOT_BEFORE_BACKUP = 8 };
 enum { SNAPSHOT_BEFORE_COLUMNS = 7, SNAPSHOT_BEFORE_JOBS = 6, SNAPSHOT_BEFORE_SCALING = 5, SNAPSHOT_BEFORE_ACCESS = 4, SNAPSHOT_BEFORE_KEYS = 3, SNAPSHOT_BEFORE_META = 2, SNAPSHOT_FIRST = 1, SHARD_BYTES_MIN = 8 + 32 + 1 + 1 + 8 + 4 + 4 + 1 };

@@ -21,7 +21,7 @@
 #include "proto/util/cursor.h"
 #include "server/state/cluster_map.h"
 #include "server/state/map_resource.h"
-#include "server/state/reserve.h"
+#include "server/state/accounts/reserve.h"
 
 enum {
     KEYS_MAX = 2048,               /* in a cluster */

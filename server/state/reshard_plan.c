@@ -5,8 +5,8 @@
 
 #include "proto/base.h"
 #include "server/state/controller_entry.h"
-#include "server/state/hash_position.h"
-#include "server/state/partition_chains.h"
+#include "server/state/scaling/hash_position.h"
+#include "server/state/map/partition_chains.h"
 
 unsigned reshard_open_count(const struct map_stream *s)
 {

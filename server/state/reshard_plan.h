@@ -2,7 +2,7 @@
 #ifndef SLUICE_RESHARD_PLAN_H
 #define SLUICE_RESHARD_PLAN_H
 
-#include "server/state/reshard_steps.h"
+#include "server/state/scaling/reshard_steps.h"
 
 /* Shards that are told of: decided, not closed. */
 unsigned reshard_open_count(const struct map_stream *s);

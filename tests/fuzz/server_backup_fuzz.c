@@ -4,7 +4,7 @@
 #include "fuzz.h"
 
 #include "server/tiering/shard/tail.h"
-#include "server/state/restore_image.h"
+#include "server/state/restore/restore_image.h"
 #include "server/tiering/store/backup_point.h"
 #include "server/tiering/store/capture_entries.h"
 #include "server/tiering/store/store_claim.h"

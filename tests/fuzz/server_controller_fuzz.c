@@ -5,7 +5,7 @@
 
 #include "server/state/controller_entry.h"
 #include "server/state/controller_machine.h"
-#include "server/state/map_partitions.h"
+#include "server/state/map/map_partitions.h"
 
 static void check_partitions(const struct map_stream *s)
 {

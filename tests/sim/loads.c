@@ -10,7 +10,7 @@
 
 #include "proto/base.h"
 #include "server/state/cluster_map.h"
-#include "server/state/scaling_plan.h"
+#include "server/state/scaling/scaling_plan.h"
 
 #define SECOND 1000000000ull
 

@@ -7,7 +7,7 @@
 #include "server/control/controller_impl.h"
 #include "server/node/node_impl.h"
 #include "server/shard/shard.h"
-#include "server/state/usage_ledger.h"
+#include "server/state/usage/usage_ledger.h"
 
 /* Returns the number of records that the shard has ever accepted, or UINT64_MAX if no replica is
  * running. */

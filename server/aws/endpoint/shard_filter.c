@@ -4,7 +4,7 @@
 #include <string.h>
 
 #include "proto/base.h"
-#include "server/state/shard_origin.h"
+#include "server/state/restore/shard_origin.h"
 
 bool shard_filter_kind(struct aws_text word, enum shard_filter_kind *out)
 {

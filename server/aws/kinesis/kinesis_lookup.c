@@ -8,7 +8,7 @@
 #include "server/aws/endpoint/shard_filter.h"
 #include "server/keys/seal.h"
 #include "server/state/controller_entry.h"
-#include "server/state/warm_up.h"
+#include "server/state/scaling/warm_up.h"
 
 #define TEXT(t) (int)min_u64((t).n, 512), (t).n > 0 ? (t).p : ""
 

@@ -14,8 +14,8 @@
 #include "server/http/http_close.h"
 #include "server/lane/faults.h"
 #include "server/lane/traffic.h"
-#include "server/state/map_migration.h"
-#include "server/state/stream_quota.h"
+#include "server/state/map/map_migration.h"
+#include "server/state/accounts/stream_quota.h"
 #include "server/tiering/store/store_role.h"
 
 enum {

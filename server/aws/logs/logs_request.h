@@ -10,7 +10,7 @@
 
 #include "proto/quota_kinds.h"
 #include "server/aws/endpoint/service.h"
-#include "server/state/map_log_group.h"
+#include "server/state/map/map_log_group.h"
 
 struct logs_request;
 typedef void (*logs_callback)(struct logs_request *q, const struct sluice_result *r);

@@ -8,7 +8,7 @@
 #include "server/aws/query/cloudwatch.h"
 #include "server/aws/query/metric_query.h"
 #include "server/aws/query/query_response.h"
-#include "server/state/history_name.h"
+#include "server/state/history/history_name.h"
 
 enum { POINTS_MAX = 100800, TOKEN_SIZE = (HISTORY_KEY_MAX + 2) / 3 * 4 + 1 };
 

@@ -34,7 +34,7 @@
 #include "server/keys/query_tables.h"
 #include "server/policy/policy.h"
 #include "server/policy/policy_retire.h"
-#include "server/state/freed_names.h"
+#include "server/state/accounts/freed_names.h"
 
 static struct cluster_keys *decode_backup_key(ProtobufCBinaryData state)
 {

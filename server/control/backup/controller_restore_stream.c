@@ -21,7 +21,7 @@
 #include "server/control/placement/stream_replicas.h"
 #include "server/control/quotas/quotas.h"
 #include "server/control/streams/streams.h"
-#include "server/state/replica_count.h"
+#include "server/state/map/replica_count.h"
 
 enum { ACTIVE_WAIT_MS = CALL_TIMEOUT_MS / 2, DEFAULT_RETENTION_HOURS = 24 };
 

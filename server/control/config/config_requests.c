@@ -7,7 +7,7 @@
 #include "proto/unpack.h"
 #include "server/control/config/config.h"
 #include "server/control/config/config_rules.h"
-#include "server/state/restore_image.h"
+#include "server/state/restore/restore_image.h"
 #include "server/tiering/control/store_guard.h"
 
 /* ---- listing ---- */

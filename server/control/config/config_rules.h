@@ -4,7 +4,7 @@
 #define SLUICE_CONFIG_RULES_H
 
 #include "server/settings_cluster.h"
-#include "server/state/map_config.h"
+#include "server/state/map/map_config.h"
 #include "sluice.pb-c.h"
 
 /* Returns a copy of the stored settings, which is empty if `stored` is NULL or malformed. */

@@ -9,7 +9,7 @@
 #include "proto/unpack.h"
 #include "server/control/formation/formation_impl.h"
 #include "server/state/controller_entry.h"
-#include "server/state/long_hosts.h"
+#include "server/state/map/long_hosts.h"
 
 /* The random part distinguishes two empty disks that join under one ID at the same time. With equal
  * numbers, the second request would count as a retry and get the same Raft ids. */

@@ -5,7 +5,7 @@
 
 #include "proto/util/err.h"
 #include "server/control/placement/stream_replicas.h"
-#include "server/state/map_internal.h"
+#include "server/state/map/map_internal.h"
 
 enum { NOTE_MS = 3000 }; /* a waiting node repeats its request several times a second */
 

@@ -10,7 +10,7 @@
 #include "server/control/formation/replacement.h"
 #include "server/control/health/health_impl.h"
 #include "server/control/health/node_verdicts.h"
-#include "server/state/replica_count.h"
+#include "server/state/map/replica_count.h"
 #include "server/tiering/store/store_role.h"
 
 enum { REPORT_STALE_MS = 2 * REPORT_IDLE_MS };

@@ -5,7 +5,7 @@
 #include "proto/unpack.h"
 #include "server/control/health/health_impl.h"
 #include "server/control/health/health_text.h"
-#include "server/state/map_compaction.h"
+#include "server/state/map/map_compaction.h"
 
 /* A finding's message, and the memory that it points to. */
 struct finding_message {

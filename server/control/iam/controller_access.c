@@ -20,7 +20,7 @@
 #include "server/access/password.h"
 #include "server/keys/keys.h"
 #include "server/policy/policy.h"
-#include "server/state/freed_names.h"
+#include "server/state/accounts/freed_names.h"
 
 static const char no_room[] =
     "the cluster is limited to 20000 users, policies and private endpoints, and 6 MiB in total; "

@@ -17,7 +17,7 @@
 #include "server/access/administrator.h"
 #include "server/keys/keys.h"
 #include "server/keys/secret.h"
-#include "server/state/freed_names.h"
+#include "server/state/accounts/freed_names.h"
 
 #define FIRST_POLICY "administrator"
 static const char everything[] = "{\"Version\":\"2012-10-17\",\"Statement\":[{\"Effect\":\"Allow\",\"Action\":\"*\",\"Resource\":\"*\"}]}";

@@ -3,7 +3,7 @@
 
 #include "server/access/job_role.h"
 #include "server/access/tenant.h"
-#include "server/state/freed_names.h"
+#include "server/state/accounts/freed_names.h"
 
 static bool user_administers(const struct rights *r, const char *name)
 {

@@ -1,5 +1,5 @@
 /* controller_history.c: sends this node's measurements to the metric history
- * (server/state/metric_history.h).
+ * (server/state/history/metric_history.h).
  *
  * Once a minute the lanes hand over their measurements. These become numbered reports, which are
  * sent to the controller's leader one at a time and retried until it acknowledges them. The queue

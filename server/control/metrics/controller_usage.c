@@ -1,5 +1,5 @@
 /* controller_usage.c: reports the usage of streams to the controller's ledger
- * (server/state/usage_ledger.h).
+ * (server/state/usage/usage_ledger.h).
  *
  * Once a minute each node compares its counters with the values for it in its own copy of the
  * ledger, and reports the ones that are ahead to the leader. So a node need not remember what it
@@ -12,7 +12,7 @@
 
 #include "proto/unpack.h"
 #include "server/control/metrics/metrics.h"
-#include "server/state/usage_ledger.h"
+#include "server/state/usage/usage_ledger.h"
 
 enum { REPORT_INTERVAL_MS = 60000, REPORT_INTERVAL_MIN_MS = 500, REPORT_TIMEOUT_MS = 2000 };
 

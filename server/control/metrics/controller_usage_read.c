@@ -5,8 +5,8 @@
 
 #include "proto/unpack.h"
 #include "server/control/metrics/metrics.h"
-#include "server/state/usage_ledger.h"
-#include "server/state/usage_stored.h"
+#include "server/state/usage/usage_ledger.h"
+#include "server/state/usage/usage_stored.h"
 
 enum {
     /* limits per reply; a subject's rows are never split, so ROWS_MAX can be exceeded */

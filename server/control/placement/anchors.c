@@ -2,9 +2,9 @@
 #include "server/control/placement/anchors.h"
 
 #include "server/control/placement/placement.h"
-#include "server/state/map_compaction.h"
-#include "server/state/map_partitions.h"
-#include "server/state/replica_count.h"
+#include "server/state/map/map_compaction.h"
+#include "server/state/map/map_partitions.h"
+#include "server/state/map/replica_count.h"
 
 const struct map_stream *anchors_find_stream(const struct cluster_map *map,
                                              const struct map_stream *s)

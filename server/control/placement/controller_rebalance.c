@@ -4,7 +4,7 @@
 
 #include "proto/unpack.h"
 #include "server/control/placement/placement_impl.h"
-#include "server/state/map_compaction.h"
+#include "server/state/map/map_compaction.h"
 
 enum {
     REPLY_MOVES_MAX = 50, /* in each list of a reply */

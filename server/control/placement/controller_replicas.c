@@ -1,9 +1,9 @@
 /* The request that changes a stream's replica count, and what the controller reports about it. */
 #include "proto/internal_stream.h"
 #include "server/control/placement/stream_replicas.h"
-#include "server/state/map_compaction.h"
-#include "server/state/map_internal.h"
-#include "server/state/replica_count.h"
+#include "server/state/map/map_compaction.h"
+#include "server/state/map/map_internal.h"
+#include "server/state/map/replica_count.h"
 
 int check_replicas(struct call *call, const Sluice__StreamUpdate *m, const char **err)
 {

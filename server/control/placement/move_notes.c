@@ -4,7 +4,7 @@
 
 #include "proto/util/err.h"
 #include "server/control/placement/placement_impl.h"
-#include "server/state/map_compaction.h"
+#include "server/state/map/map_compaction.h"
 
 enum { EXAMPLES_MAX = 3, EXAMPLE_LEN_MAX = 70 };
 

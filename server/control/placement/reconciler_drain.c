@@ -5,8 +5,8 @@
 
 #include "proto/util/err.h"
 #include "server/control/placement/stream_replicas.h"
-#include "server/state/map_internal.h"
-#include "server/state/replica_count.h"
+#include "server/state/map/map_internal.h"
+#include "server/state/map/replica_count.h"
 
 enum drain_cause {
     DRAIN_TOO_FEW_NODES,

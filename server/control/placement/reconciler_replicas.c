@@ -5,7 +5,7 @@
 #include "server/control/placement/placement.h"
 #include "server/control/placement/placement_view.h"
 #include "server/control/placement/stream_replicas.h"
-#include "server/state/replica_count.h"
+#include "server/state/map/replica_count.h"
 
 unsigned replicas_count_nodes_up(const struct controller *c, const struct cluster_map *map)
 {

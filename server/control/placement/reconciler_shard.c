@@ -9,7 +9,7 @@
 #include "server/control/health/node_verdicts.h"
 #include "server/control/placement/placement_impl.h"
 #include "server/control/placement/stream_replicas.h"
-#include "server/state/map_internal.h"
+#include "server/state/map/map_internal.h"
 
 #include <stdio.h>
 

@@ -1,4 +1,4 @@
-/* stream_replicas.h: changes a stream's replica count (server/state/replica_count.h). */
+/* stream_replicas.h: changes a stream's replica count (server/state/map/replica_count.h). */
 #ifndef SLUICE_CONTROL_STREAM_REPLICAS_H
 #define SLUICE_CONTROL_STREAM_REPLICAS_H
 

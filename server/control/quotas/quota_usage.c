@@ -5,7 +5,7 @@
 #include "proto/quota_message.h"
 #include "server/control/controller_impl.h"
 #include "server/control/quotas/quotas.h"
-#include "server/state/map_compaction.h"
+#include "server/state/map/map_compaction.h"
 
 enum {
     SIZES_WAIT_MS = 10000, /* for which a new leader waits for the shards' reports */

@@ -3,7 +3,7 @@
 #define SLUICE_CONTROL_QUOTAS_H
 
 #include "proto/util/strbuf.h"
-#include "server/state/stream_quota.h"
+#include "server/state/accounts/stream_quota.h"
 #include "sluice.pb-c.h"
 
 struct call;

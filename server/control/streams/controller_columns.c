@@ -9,7 +9,7 @@
 #include "proto/message.h"
 #include "proto/record_formats.h"
 #include "proto/unpack.h"
-#include "server/state/map_columns.h"
+#include "server/state/map/map_columns.h"
 
 _Static_assert((int)MAP_COLUMNS_BYTES >= (int)QUERY_COLUMNS_BYTES + 32 * (int)QUERY_COLUMNS_MAX +
                                              RECORD_FORMATS_SCHEMA_BYTES + 1024,

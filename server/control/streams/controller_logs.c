@@ -11,7 +11,7 @@
 #include "proto/unpack.h"
 #include "server/access/log_rights.h"
 #include "server/state/key_state.h"
-#include "server/state/map_log_group.h"
+#include "server/state/map/map_log_group.h"
 #include "server/tiering/control/store_guard.h"
 
 #define CHANGE(name) SLUICE__LOG_GROUP_CHANGE__CHANGE__##name

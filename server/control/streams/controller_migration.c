@@ -2,7 +2,7 @@
  * MIGRATION_MARKER, which snapshots and backups keep like any other. */
 #include "server/control/streams/streams.h"
 
-#include "server/state/map_migration.h"
+#include "server/state/map/map_migration.h"
 
 int migration_check_create(struct call *call, const Sluice__StreamCreate *m, const char **err)
 {

@@ -3,7 +3,7 @@
 #include "server/control/streams/streams_impl.h"
 #include "server/control/streams/write_notice.h"
 #include "server/state/reshard_plan.h"
-#include "server/state/stream_quota.h"
+#include "server/state/accounts/stream_quota.h"
 
 /* A Kafka producer's next write to an idle partition would split a shard again. */
 int scaling_check_shrinking(struct controller *c, const struct map_stream *s, uint32_t target,

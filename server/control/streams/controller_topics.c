@@ -6,8 +6,8 @@
 #include "proto/migration.h"
 #include "proto/util/err.h"
 #include "server/control/streams/write_notice.h"
-#include "server/state/map_partitions.h"
-#include "server/state/scaling_plan.h"
+#include "server/state/map/map_partitions.h"
+#include "server/state/scaling/scaling_plan.h"
 
 enum { CONFIG_NAME_MAX = 128 };
 

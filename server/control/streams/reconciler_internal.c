@@ -8,9 +8,9 @@
 #include "server/control/keys/keys.h"
 #include "server/control/streams/streams.h"
 #include "server/state/key_state.h"
-#include "server/state/map_compaction.h"
-#include "server/state/map_internal.h"
-#include "server/state/replica_count.h"
+#include "server/state/map/map_compaction.h"
+#include "server/state/map/map_internal.h"
+#include "server/state/map/replica_count.h"
 
 /* Returns the stream whose key an internal stream must have, or NULL. */
 static const struct map_stream *find_key_source(const struct cluster_map *map, const char *account,

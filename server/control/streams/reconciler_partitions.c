@@ -4,8 +4,8 @@
 #include <string.h>
 
 #include "server/control/streams/streams_impl.h"
-#include "server/state/map_partitions.h"
-#include "server/state/partition_chains.h"
+#include "server/state/map/map_partitions.h"
+#include "server/state/map/partition_chains.h"
 
 enum { SPLITS_PER_ROUND = 32 };
 

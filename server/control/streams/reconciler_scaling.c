@@ -1,6 +1,6 @@
 /* reconciler_scaling.c: scales on-demand streams with their load. Once a second the reports of the
- * shard leaders are collected, state/scaling_plan.c plans splits and merges, and those that can
- * start are proposed. From there on they run like any other (reconciler_reshard.c).
+ * shard leaders are collected, state/scaling/scaling_plan.c plans splits and merges, and those that
+ * can start are proposed. From there on they run like any other (reconciler_reshard.c).
  *
  * A day's peak load is written to the log whenever it has risen by 10 %. So a new leader knows it,
  * and the log gets only a few entries per day. */
@@ -12,8 +12,8 @@
 #include "server/control/streams/stream_events.h"
 #include "server/control/streams/streams_impl.h"
 #include "server/control/streams/write_notice.h"
-#include "server/state/stream_quota.h"
-#include "server/state/warm_up.h"
+#include "server/state/accounts/stream_quota.h"
+#include "server/state/scaling/warm_up.h"
 
 enum {
     DAY_MS = 86400000,

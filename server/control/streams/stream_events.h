@@ -3,7 +3,7 @@
  *
  * The events exist only in the memory of the controller's leader, at most STREAM_EVENTS_KEPT per
  * stream; a new leader starts with none. Splits and merges are also recorded in the replicated
- * state (state/map_scaling.h). */
+ * state (state/map/map_scaling.h). */
 #ifndef SLUICE_STREAM_EVENTS_H
 #define SLUICE_STREAM_EVENTS_H
 
@@ -11,7 +11,7 @@
 #include "server/log.h"
 #include "server/placement/planner.h"
 #include "server/state/cluster_map.h"
-#include "server/state/scaling_meter.h"
+#include "server/state/scaling/scaling_meter.h"
 
 enum { STREAM_EVENTS_KEPT = 10, STREAM_EVENT_NAME = 44, STREAM_EVENT_REPEAT_MS = 600000 };
 

@@ -3,7 +3,7 @@
 #define SLUICE_CONTROL_STREAMS_IMPL_H
 
 #include "server/control/streams/streams.h"
-#include "server/state/scaling_plan.h"
+#include "server/state/scaling/scaling_plan.h"
 
 /* Chooses the nodes of the children of a new reshard. Returns false if too few nodes are usable.
  * The caller frees e->placement in either case. */

@@ -9,8 +9,8 @@
 #include "server/control/controller.h"
 #include "server/control/lane_control.h"
 #include "server/lane/lane.h"
-#include "server/state/map_partitions.h"
-#include "server/state/map_scaling.h"
+#include "server/state/map/map_partitions.h"
+#include "server/state/map/map_scaling.h"
 
 enum { NOTICE_INTERVAL_MS = 1000 };
 

@@ -4,7 +4,7 @@
 #include "server/kafka/admin/batch.h"
 #include "server/kafka/admin/topic_settings.h"
 #include "server/kafka/handlers.h"
-#include "server/state/map_compaction.h"
+#include "server/state/map/map_compaction.h"
 
 static int16_t replace_values(const struct admin_item *item, struct topic_values *values,
                               char err[ERR_MAX])

@@ -4,9 +4,9 @@
 #include "server/kafka/connection.h"
 #include "server/kafka/handlers.h"
 #include "server/state/controller_machine.h"
-#include "server/state/scaling_plan.h"
-#include "server/state/stream_quota.h"
-#include "server/state/replica_count.h"
+#include "server/state/scaling/scaling_plan.h"
+#include "server/state/accounts/stream_quota.h"
+#include "server/state/map/replica_count.h"
 #include "sluice.pb-c.h"
 
 /* ---- DeleteTopics ---- */

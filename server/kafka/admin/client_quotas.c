@@ -3,7 +3,7 @@
 #include "proto/quota_message.h"
 #include "server/kafka/admin/batch.h"
 #include "server/kafka/handlers.h"
-#include "server/state/quota_state.h"
+#include "server/state/accounts/quota_state.h"
 
 enum { MATCH_NAME, MATCH_DEFAULT, MATCH_ANY };
 enum { KEYS = 2 };

@@ -6,8 +6,8 @@
 #include "server/kafka/admin/topic_settings.h"
 #include "server/kafka/handlers.h"
 #include "server/state/controller_machine.h"
-#include "server/state/replica_count.h"
-#include "server/state/stream_quota.h"
+#include "server/state/map/replica_count.h"
+#include "server/state/accounts/stream_quota.h"
 
 enum { USE_DEFAULT = -1, FIRST_VERSION_WITH_SETTINGS = 5 };
 

@@ -6,8 +6,8 @@
 #include "server/partition/partition_offsets.h"
 #include "server/kafka/handlers.h"
 #include "server/kafka/shard_error.h"
-#include "server/state/map_compaction.h"
-#include "server/state/map_partitions.h"
+#include "server/state/map/map_compaction.h"
+#include "server/state/map/map_partitions.h"
 #include "sluice.pb-c.h"
 
 enum { UP_TO_END = -1 };

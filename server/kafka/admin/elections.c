@@ -4,7 +4,7 @@
 #include "server/kafka/brokers.h"
 #include "server/kafka/handlers.h"
 #include "server/lane/leader_hints.h"
-#include "server/state/map_partitions.h"
+#include "server/state/map/map_partitions.h"
 
 enum { ELECTION_PREFERRED = 0, ELECTION_UNCLEAN = 1 };
 

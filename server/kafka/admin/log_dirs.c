@@ -3,7 +3,7 @@
 #include "server/kafka/admin/batch.h"
 #include "server/kafka/admin/selection.h"
 #include "server/kafka/handlers.h"
-#include "server/state/map_partitions.h"
+#include "server/state/map/map_partitions.h"
 #include "sluice.pb-c.h"
 
 /* One local replica, whose size is added to that of its partition. */

@@ -7,8 +7,8 @@
 #include "server/kafka/handlers.h"
 #include "server/kafka/warnings.h"
 #include "server/lane/leader_hints.h"
-#include "server/state/map_partitions.h"
-#include "server/state/replica_count.h"
+#include "server/state/map/map_partitions.h"
+#include "server/state/map/replica_count.h"
 
 enum { AUTOMATIC_CREATIONS_MAX = 64 }; /* per request; clients request missing topics again */
 

@@ -5,8 +5,8 @@
 #include "server/kafka/admin/selection.h"
 #include "server/kafka/handlers.h"
 #include "server/state/controller_entry.h"
-#include "server/state/map_partitions.h"
-#include "server/state/replica_count.h"
+#include "server/state/map/map_partitions.h"
+#include "server/state/map/replica_count.h"
 #include "sluice.pb-c.h"
 
 /* ---- the replicas that a partition gains and loses ---- */

@@ -1,7 +1,7 @@
 /* See selection.h. */
 #include "server/kafka/admin/selection.h"
 
-#include "server/state/map_partitions.h"
+#include "server/state/map/map_partitions.h"
 
 struct admin_selection admin_selection_make(struct kafka_call *call, int32_t n_topics)
 {

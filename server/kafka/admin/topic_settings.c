@@ -12,8 +12,8 @@
 #include "server/kafka/protocol/errors.h"
 #include "server/settings.h"
 #include "server/state/controller_entry.h"
-#include "server/state/map_compaction.h"
-#include "server/state/map_timestamps.h"
+#include "server/state/map/map_compaction.h"
+#include "server/state/map/map_timestamps.h"
 
 /* The first rows of the table. */
 enum {

@@ -5,7 +5,7 @@
 #include "server/front/front.h"
 #include "server/kafka/groups/summary.h"
 #include "server/lane/lane.h"
-#include "server/state/map_partitions.h"
+#include "server/state/map/map_partitions.h"
 
 enum { PROBES_MAX = 16, PROBE_TIMEOUT_MS = 1000, RECENT_MS = 1000 };
 

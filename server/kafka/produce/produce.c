@@ -5,7 +5,7 @@
 #include "server/kafka/topic_lookup.h"
 #include "server/kafka/transaction_access.h"
 #include "server/lane/faults.h"
-#include "server/state/map_partitions.h"
+#include "server/state/map/map_partitions.h"
 
 enum {
     ACKS_ALL = -1,

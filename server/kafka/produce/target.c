@@ -8,8 +8,8 @@
 #include "proto/util/hash_bytes.h"
 #include "server/kafka/brokers.h"
 #include "server/shard/transactions.h"
-#include "server/state/map_timestamps.h"
-#include "server/state/replica_count.h"
+#include "server/state/map/map_timestamps.h"
+#include "server/state/map/replica_count.h"
 
 /* The stored id covers the user, so that nobody can fence another user's producer or take its
  * sequences. Changing this function would make retries across an upgrade duplicates. */

@@ -14,8 +14,8 @@
 #include "server/kafka/shard_error.h"
 #include "server/kafka/warnings.h"
 #include "server/shard/shard.h"
-#include "server/state/map_partitions.h"
-#include "server/state/stream_quota.h"
+#include "server/state/map/map_partitions.h"
+#include "server/state/accounts/stream_quota.h"
 #include "sluice.pb-c.h"
 
 enum {

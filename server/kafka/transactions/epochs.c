@@ -3,8 +3,8 @@
 #include "proto/error.h"
 #include "server/kafka/transactions/capacity.h"
 #include "server/kafka/transactions/operations.h"
-#include "server/state/restore_image.h"
-#include "server/state/restore_lineage.h"
+#include "server/state/restore/restore_image.h"
+#include "server/state/restore/restore_lineage.h"
 
 enum { END_RAISES_EPOCH_VERSION = 5 };
 

@@ -5,7 +5,7 @@
 #include "server/kafka/transactions/capacity.h"
 #include "server/kafka/transactions/operations.h"
 #include "server/kafka/transactions/request_fields.h"
-#include "server/state/map_partitions.h"
+#include "server/state/map/map_partitions.h"
 
 /* Returns 0 if the producer now has an ongoing transaction. */
 static int16_t open_transaction(struct kafka_transaction_call *call, int64_t id, int64_t epoch)

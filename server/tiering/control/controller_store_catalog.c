@@ -1,9 +1,9 @@
 /* controller_store_catalog.c: decides which sections a state object locates. */
 #include "server/tiering/control/store_control_impl.h"
 #include "proto/internal_stream.h"
-#include "server/state/deleted_principals.h"
-#include "server/state/map_compaction.h"
-#include "server/state/restore_copy.h"
+#include "server/state/accounts/deleted_principals.h"
+#include "server/state/map/map_compaction.h"
+#include "server/state/restore/restore_copy.h"
 
 static bool is_backed_up(const struct controller *c, const struct map_stream *s)
 {

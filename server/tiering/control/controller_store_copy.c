@@ -10,9 +10,9 @@
 
 #include "server/access/recovery_rights.h"
 #include "server/keys/keys.h"
-#include "server/state/map_compaction.h"
-#include "server/state/restore_copy.h"
-#include "server/state/stream_quota.h"
+#include "server/state/map/map_compaction.h"
+#include "server/state/restore/restore_copy.h"
+#include "server/state/accounts/stream_quota.h"
 
 int store_copy_check(struct controller *c, const Sluice__StoreRestore *m, char err[ERR_MAX])
 {

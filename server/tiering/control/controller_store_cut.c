@@ -5,9 +5,9 @@
 #include <inttypes.h>
 
 #include "server/lane/lane.h"
-#include "server/state/map_compaction.h"
-#include "server/state/map_internal.h"
-#include "server/state/restore_copy.h"
+#include "server/state/map/map_compaction.h"
+#include "server/state/map/map_internal.h"
+#include "server/state/restore/restore_copy.h"
 
 static bool has_cuts(const struct controller *c)
 {

@@ -9,8 +9,8 @@
 
 #include "proto/internal_stream.h"
 #include "server/lane/lane.h"
-#include "server/state/map_compaction.h"
-#include "server/state/map_internal.h"
+#include "server/state/map/map_compaction.h"
+#include "server/state/map/map_internal.h"
 
 enum {
     LEADERLESS_WAIT_MS = 8000,

@@ -5,8 +5,8 @@
 #include <stdlib.h>
 
 #include "proto/unpack.h"
-#include "server/state/map_compaction.h"
-#include "server/state/topic_settings.h"
+#include "server/state/map/map_compaction.h"
+#include "server/state/map/topic_settings.h"
 #include "server/tiering/store/point_request.h"
 
 enum {

@@ -1,8 +1,8 @@
 /* controller_store_newest.c: carries a stream's newest version over to its restore. */
 #include "server/tiering/control/store_restore.h"
 
-#include "server/state/deleted_principals.h"
-#include "server/state/restore_lineage.h"
+#include "server/state/accounts/deleted_principals.h"
+#include "server/state/restore/restore_lineage.h"
 
 /* Returns a copy of the stream's newest version, or NULL if the backup no longer keeps it. */
 static struct map_stream *copy_newest(struct controller *c, const struct map_stream *s)

@@ -9,7 +9,7 @@
 #include "proto/restore_report.h"
 #include "proto/unpack.h"
 #include "server/access/recovery_rights.h"
-#include "server/state/map_compaction.h"
+#include "server/state/map/map_compaction.h"
 #include "server/tiering/control/store_damage_report.h"
 #include "server/tiering/store/handover.h"
 #include "server/tiering/store/store_role.h"

@@ -3,8 +3,8 @@
 
 #include <inttypes.h>
 
-#include "server/state/map_compaction.h"
-#include "server/state/map_internal.h"
+#include "server/state/map/map_compaction.h"
+#include "server/state/map/map_internal.h"
 
 enum { LEADERLESS_MS = 20000, ROLL_STALL_MS = 60000 };
 

@@ -8,10 +8,10 @@
 #include <stdlib.h>
 
 #include "proto/util/calendar.h"
-#include "server/state/deleted_principals.h"
+#include "server/state/accounts/deleted_principals.h"
 #include "server/state/key_state.h"
-#include "server/state/map_compaction.h"
-#include "server/state/restore_image.h"
+#include "server/state/map/map_compaction.h"
+#include "server/state/restore/restore_image.h"
 #include "server/tiering/control/store_copy.h"
 #include "server/tiering/control/store_guard_impl.h"
 #include "server/tiering/control/store_replace.h"

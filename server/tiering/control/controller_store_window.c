@@ -4,7 +4,7 @@
  * restore or exclusion of a stream. Catalogs carry a *hold* for these until such points expire. */
 #include "server/tiering/control/store_control_impl.h"
 
-#include "server/state/map_compaction.h"
+#include "server/state/map/map_compaction.h"
 #include "server/tiering/control/store_rounds.h"
 #include "server/tiering/store/backup_floors.h"
 #include "server/tiering/verify/store_verify.h"

@@ -6,7 +6,7 @@
 
 #include "proto/base.h"
 #include "proto/internal_stream.h"
-#include "server/state/restore_image.h"
+#include "server/state/restore/restore_image.h"
 #include "server/tiering/store/backup_reader.h"
 #include "server/tiering/store/unfinished_copy.h"
 

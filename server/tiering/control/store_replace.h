@@ -3,7 +3,7 @@
 #ifndef SLUICE_STORE_REPLACE_H
 #define SLUICE_STORE_REPLACE_H
 
-#include "server/state/restore_lineage.h"
+#include "server/state/restore/restore_lineage.h"
 #include "server/tiering/control/store_guard_impl.h"
 
 /* The caller embeds and zeroes it. Abandoning it at any step changes no record. */

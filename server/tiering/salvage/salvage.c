@@ -8,8 +8,8 @@
 #include "proto/message.h"
 #include "proto/util/str.h"
 #include "server/tiering/salvage/salvage_impl.h"
-#include "server/state/map_compaction.h"
-#include "server/state/restore_image.h"
+#include "server/state/map/map_compaction.h"
+#include "server/state/restore/restore_image.h"
 
 /* ---- options ---- */
 

@@ -4,9 +4,9 @@
 
 #include "proto/internal_stream.h"
 #include "server/keys/seal.h"
-#include "server/state/map_compaction.h"
-#include "server/state/map_internal.h"
-#include "server/state/restore_image.h"
+#include "server/state/map/map_compaction.h"
+#include "server/state/map/map_internal.h"
+#include "server/state/restore/restore_image.h"
 #include "server/tiering/shard/restore_source_impl.h"
 #include "server/tiering/shard/tier_impl.h"
 #include "server/tiering/store/backup_state.h"

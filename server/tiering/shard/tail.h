@@ -16,7 +16,7 @@
 
 #include "server/keys/keyring.h"
 #include "server/shard/shard_state.h"
-#include "server/state/backup_entry.h"
+#include "server/state/restore/backup_entry.h"
 #include "server/tiering/shard/extent.h"
 
 enum { TAIL_PIECES_MAX = 1024, TAIL_PIECE_CHECKSUM = 4 };

@@ -8,7 +8,7 @@
 #include "proto/base.h"
 #include "proto/internal_stream.h"
 #include "server/keys/seal.h"
-#include "server/state/map_internal.h"
+#include "server/state/map/map_internal.h"
 #include "server/tiering/shard/section_draft.h"
 #include "server/tiering/shard/tier_cut.h"
 #include "server/tiering/shard/tier_impl.h"

@@ -3,7 +3,7 @@
 
 #include <stdlib.h>
 
-#include "server/state/map_internal.h"
+#include "server/state/map/map_internal.h"
 #include "server/tiering/shard/section_draft.h"
 
 enum { KEEP_RECORDS_MS = 10000 };

@@ -9,7 +9,7 @@
 #include "proto/unpack.h"
 #include "server/control/lane_control.h"
 #include "server/state/controller_entry.h"
-#include "server/state/map_internal.h"
+#include "server/state/map/map_internal.h"
 #include "server/tiering/shard/tier_impl.h"
 #include "server/tiering/store/point_request.h"
 #include "server/tiering/store/store_config.h"

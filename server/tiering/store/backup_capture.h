@@ -6,7 +6,7 @@
 #include "proto/feature_levels.h"
 #include "proto/standby.h"
 #include "server/settings.h"
-#include "server/state/backup_entry.h"
+#include "server/state/restore/backup_entry.h"
 
 enum { CUT_PAUSE_MAX_MS = 1000 };
 

@@ -7,7 +7,7 @@
 
 #include "proto/error.h"
 #include "proto/util/str.h"
-#include "server/state/point_snapshot.h"
+#include "server/state/restore/point_snapshot.h"
 #include "server/tiering/store/store_claim.h"
 
 enum { POINT_VERSION = 1, COMPRESSION_LEVEL = 3, KIND_CONSISTENT = 128 };

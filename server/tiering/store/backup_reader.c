@@ -10,9 +10,9 @@
 
 #include "proto/error.h"
 #include "proto/message.h"
-#include "server/state/map_internal.h"
-#include "server/state/point_snapshot.h"
-#include "server/state/restore_image.h"
+#include "server/state/map/map_internal.h"
+#include "server/state/restore/point_snapshot.h"
+#include "server/state/restore/restore_image.h"
 #include "server/tiering/store/backup_listing.h"
 #include "server/tiering/store/store_config.h"
 

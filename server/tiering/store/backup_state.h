@@ -19,7 +19,7 @@
 
 #include "proto/backup_key.h"
 #include "server/keys/keyring.h"
-#include "server/state/backup_entry.h"
+#include "server/state/restore/backup_entry.h"
 #include "server/state/controller_machine.h"
 #include "server/tiering/store/object_store.h"
 

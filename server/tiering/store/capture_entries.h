@@ -1,6 +1,6 @@
 /* capture_entries.h: the entries in a reply to STORE_CAPTURE. Pure.
  *
- *   plain      = entries (server/state/backup_entry.h)
+ *   plain      = entries (server/state/restore/backup_entry.h)
  *   compressed = 16 zero bytes | a Zstandard frame of the entries, with its content size
  *                | optionally each entry's `first`, as a varint
  *
@@ -9,7 +9,7 @@
 #define SLUICE_CAPTURE_ENTRIES_H
 
 #include "proto/feature_levels.h"
-#include "server/state/backup_entry.h"
+#include "server/state/restore/backup_entry.h"
 
 /* Fills the empty buffer with at most `max` bytes, compressed only if the feature level allows it
  * and they are too large or have a `first`. Returns false, with an empty buffer, if the entries do

@@ -10,7 +10,7 @@
 #include "server/state/controller_entry.h"
 #include "server/tiering/store/store_claim.h"
 #include "server/tiering/store/store_config.h"
-#include "server/state/map_compaction.h"
+#include "server/state/map/map_compaction.h"
 
 _Static_assert(STORE_LEVEL == (int)FEATURE_LEVEL_STORE, "shards and controller use one level");
 

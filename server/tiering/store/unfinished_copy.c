@@ -1,7 +1,7 @@
 /* unfinished_copy.c: see unfinished_copy.h. */
 #include "server/tiering/store/unfinished_copy.h"
 
-#include "server/state/map_compaction.h"
+#include "server/state/map/map_compaction.h"
 #include "server/tiering/store/store_config.h"
 
 /* The status does not show it, because a copy can finish between a capture and its point. */

@@ -2,7 +2,7 @@
 #ifndef SLUICE_UNFINISHED_COPY_H
 #define SLUICE_UNFINISHED_COPY_H
 
-#include "server/state/backup_entry.h"
+#include "server/state/restore/backup_entry.h"
 
 #define UNFINISHED_COPY_PROBLEM "an unfinished copy; it lacks records if this point is restored"
 

@@ -4,7 +4,7 @@
 #define SLUICE_BACKUP_WALK_H
 
 #include "server/keys/keys.h"
-#include "server/state/backup_entry.h"
+#include "server/state/restore/backup_entry.h"
 #include "server/tiering/verify/paced_reader.h"
 #include "server/tiering/verify/verify_report.h"
 

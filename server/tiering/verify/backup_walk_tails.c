@@ -4,7 +4,7 @@
 #include <stdlib.h>
 
 #include "proto/error.h"
-#include "server/state/map_compaction.h"
+#include "server/state/map/map_compaction.h"
 
 enum {
     BATCH_MEMORY = 16 << 20,

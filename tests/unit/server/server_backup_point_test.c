@@ -7,7 +7,7 @@
 #include <cmocka.h>
 
 #include "server/state/controller_machine_impl.h"
-#include "server/state/point_snapshot.h"
+#include "server/state/restore/point_snapshot.h"
 #include "server/tiering/store/backup_listing.h"
 #include "server/tiering/store/capture_entries.h"
 #include "tests/unit/golden.h"

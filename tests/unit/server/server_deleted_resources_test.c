@@ -9,9 +9,9 @@
 #include <cmocka.h>
 
 #include "proto/base.h"
-#include "server/state/deleted_resources.h"
-#include "server/state/usage_merge.h"
-#include "server/state/usage_stored.h"
+#include "server/state/usage/deleted_resources.h"
+#include "server/state/usage/usage_merge.h"
+#include "server/state/usage/usage_stored.h"
 #include "tests/unit/golden.h"
 #include "tests/unit/server/server_machine_fixture.h"
 

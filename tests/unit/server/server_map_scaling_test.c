@@ -11,7 +11,7 @@
 
 #include "proto/base.h"
 #include "server/state/controller_machine_impl.h"
-#include "server/state/map_scaling.h"
+#include "server/state/map/map_scaling.h"
 #include "tests/unit/golden.h"
 
 static void add_peak(struct map_scaling **s, uint32_t day, uint32_t kib, uint32_t records)

@@ -10,7 +10,7 @@
 #include <cmocka.h>
 
 #include "proto/base.h"
-#include "server/state/metric_history.h"
+#include "server/state/history/metric_history.h"
 
 enum { HOUR_MS = 3600000 };
 static const uint64_t began_ms = 1767225600000; /* midnight UTC */

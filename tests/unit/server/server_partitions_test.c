@@ -9,11 +9,11 @@
 
 #include "proto/error.h"
 #include "server/shard/shard_entry.h"
-#include "server/state/map_compaction.h"
-#include "server/state/map_partitions.h"
+#include "server/state/map/map_compaction.h"
+#include "server/state/map/map_partitions.h"
 #include "server/state/reshard_plan.h"
-#include "server/state/restore_image.h"
-#include "server/state/scaling_load.h"
+#include "server/state/restore/restore_image.h"
+#include "server/state/scaling/scaling_load.h"
 #include "server_machine_fixture.h"
 #include "tests/unit/golden.h"
 

@@ -8,7 +8,7 @@
 
 #include "proto/base.h"
 #include "proto/error.h"
-#include "server/state/stream_quota.h"
+#include "server/state/accounts/stream_quota.h"
 #include "tests/unit/golden.h"
 #include "tests/unit/server/server_machine_fixture.h"
 

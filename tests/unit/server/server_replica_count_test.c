@@ -8,7 +8,7 @@
 
 #include "proto/base.h"
 #include "proto/error.h"
-#include "server/state/replica_count.h"
+#include "server/state/map/replica_count.h"
 #include "tests/unit/golden.h"
 #include "tests/unit/server/server_machine_fixture.h"
 

@@ -8,7 +8,7 @@
 
 #include "proto/base.h"
 #include "server/tiering/shard/tail.h"
-#include "server/state/restore_image.h"
+#include "server/state/restore/restore_image.h"
 #include "server/tiering/store/backup_state.h"
 #include "tests/unit/golden.h"
 

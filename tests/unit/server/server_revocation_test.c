@@ -7,7 +7,7 @@
 #include "server/policy/policy.h"
 #include "server/policy/policy_retire.h"
 #include "server/state/controller_machine_impl.h"
-#include "server/state/freed_names.h"
+#include "server/state/accounts/freed_names.h"
 #include "storage/env_tls.h"
 #include "tests/unit/golden.h"
 #include "tests/unit/server/server_machine_fixture.h"

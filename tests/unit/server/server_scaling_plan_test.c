@@ -12,7 +12,7 @@
 #include <cmocka.h>
 
 #include "proto/base.h"
-#include "server/state/scaling_plan.h"
+#include "server/state/scaling/scaling_plan.h"
 
 enum { SHARDS = 512, KEYS = 2000, MIB = 1 << 20, LASTING_MS = 10000 };
 

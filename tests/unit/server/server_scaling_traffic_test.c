@@ -10,7 +10,7 @@
 
 #include "server/quota.h"
 #include "server/shard/heat.h"
-#include "server/state/scaling_meter.h"
+#include "server/state/scaling/scaling_meter.h"
 #include "tests/unit/server/scaling_traffic.h"
 
 enum { RESHARD_MS = 200, REPORT_AGE_MS = 300, HOUR_S = 3600, DAY_MS = 86400000, SAVED_S = 300 };

@@ -8,7 +8,7 @@
 
 #include "proto/base.h"
 #include "server/shard/shard_state.h"
-#include "server/state/shard_origin.h"
+#include "server/state/restore/shard_origin.h"
 #include "server/tiering/shard/tier_guard.h"
 #include "sluice.pb-c.h"
 #include "tests/unit/golden.h"

@@ -11,8 +11,8 @@
 #include <cmocka.h>
 
 #include "proto/base.h"
-#include "server/state/usage_ledger.h"
-#include "server/state/usage_stored.h"
+#include "server/state/usage/usage_ledger.h"
+#include "server/state/usage/usage_stored.h"
 #include "tests/unit/golden.h"
 
 enum { HOUR = 3600000, DAY = 24 };

@@ -12,7 +12,7 @@
 
 #include "proto/base.h"
 #include "proto/error.h"
-#include "server/state/usage_ledger.h"
+#include "server/state/usage/usage_ledger.h"
 #include "tests/unit/server/server_machine_fixture.h"
 
 struct usage_world {

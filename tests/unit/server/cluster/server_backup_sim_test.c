@@ -1,7 +1,7 @@
 /* The continuous backup and its restore, in a simulated cluster. SEEDS=n runs more seeds. */
 #include "server_points_fixture.h"
 
-#include "server/state/replica_count.h"
+#include "server/state/map/replica_count.h"
 
 #define KEY_CHANGE(name) SLUICE__KEY_CHANGE__KIND__##name
 

@@ -4,7 +4,7 @@
 
 #include "tests/unit/server/cluster/server_users_fixture.h"
 
-#include "server/state/usage_merge.h"
+#include "server/state/usage/usage_merge.h"
 
 /* A row of the usage ledger takes about 1,300 bytes. The journal's buffers vary by some 300 KB. */
 enum { ROUND_STREAMS = 1000, STREAMS_PER_CLIENT = 50, GROWTH_BYTES_MAX = 400000 };

@@ -12,7 +12,7 @@
 #include "server/state/controller_entry.h"
 #include "server/state/controller_machine_impl.h"
 #include "server/state/key_state.h"
-#include "server/state/usage_ledger.h"
+#include "server/state/usage/usage_ledger.h"
 
 enum { WINDOW = 500, BATCHES = 20, TIMEOUT_MS = 300 * 1000, CPU_LIMIT_S = 1500 };
 enum { TAG_KEY_LEN = 128, TAG_VALUE_LEN = 256, TAGGED_STREAMS = 200, CONSUMERS = 20 };

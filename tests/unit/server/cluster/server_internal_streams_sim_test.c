@@ -8,7 +8,7 @@
 #include "proto/log_group.h"
 #include "server/keys/query_tables.h"
 #include "server/state/access_state.h"
-#include "server/state/replica_count.h"
+#include "server/state/map/replica_count.h"
 
 #define ACCOUNT "000000000000"
 #define LOG_GROUP "/aws/lambda/f"

@@ -6,7 +6,7 @@
 #define CLUSTER_NODES 5
 #include "tests/unit/server/cluster/server_cluster_fixture.h"
 
-#include "server/state/replica_count.h"
+#include "server/state/map/replica_count.h"
 
 enum { RECORD_BYTES = 400 };
 

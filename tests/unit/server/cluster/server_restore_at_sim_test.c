@@ -3,7 +3,7 @@
 #include "server_restore_at_fixture.h"
 
 #include "proto/util/calendar.h"
-#include "server/state/freed_names.h"
+#include "server/state/accounts/freed_names.h"
 #include "server/tiering/store/backup_point.h"
 #include "server/tiering/store/store_config.h"
 

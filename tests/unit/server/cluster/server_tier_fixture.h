@@ -5,7 +5,7 @@
 
 #include "server_cluster_fixture.h"
 
-#include "server/state/replica_count.h"
+#include "server/state/map/replica_count.h"
 #include "server/tiering/store/lane_store.h"
 #include "server/tiering/sim/object_store_sim.h"
 

@@ -3,7 +3,7 @@
  * snapshot. */
 #include "tests/unit/server/cluster/server_cluster_fixture.h"
 
-#include "server/state/usage_ledger.h"
+#include "server/state/usage/usage_ledger.h"
 
 enum { RECORD = 53, REPORTED_MS = 62000 /* time within which every node reports its counts */ };
 

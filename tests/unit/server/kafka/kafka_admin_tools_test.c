@@ -2,7 +2,7 @@
 #include "tests/unit/server/kafka/kafka_admin_fixture.h"
 
 #include "server/kafka/topic_lookup.h"
-#include "server/state/replica_count.h"
+#include "server/state/map/replica_count.h"
 
 enum { BAD_ASSIGNMENT = KAFKA_E_INVALID_REPLICA_ASSIGNMENT, PARTITIONS = 6 };
 

@@ -2,7 +2,7 @@
  * forbid splits. */
 #include "tests/unit/server/kafka/kafka_produce_fixture.h"
 
-#include "server/state/map_scaling.h"
+#include "server/state/map/map_scaling.h"
 
 enum { UNIT = 10000, SAVED_S = 20, TIME_SCALE = 60 /* Kafka pauses scaling for 65 s */ };
 

@@ -2,7 +2,7 @@
 #include "tests/unit/server/cluster/server_restore_at_fixture.h"
 #include "tests/unit/server/kafka/kafka_transaction_fixture.h"
 
-#include "server/state/restore_image.h"
+#include "server/state/restore/restore_image.h"
 
 #define CHANGE(name) SLUICE__STORE_CHANGE__CHANGE__##name
 #define PHASE(name) SLUICE__STORE_REPLY__HANDOVER__##name

@@ -1,5 +1,5 @@
 /* Tests several listeners on a simulated cluster, and that a ready node is a listed broker. */
-#include "server/state/map_listeners.h"
+#include "server/state/map/map_listeners.h"
 #include "tests/unit/server/kafka/kafka_fixture.h"
 
 enum { INSIDE_PORT = 19092, OUTSIDE_PORT = 29092, ALL_THREE = 7, READY_MS = 5000 };

@@ -11,7 +11,7 @@
 #include "server/settings_impl.h"
 #include "server/state/controller_entry.h"
 #include "server/state/controller_machine.h"
-#include "server/state/map_listeners.h"
+#include "server/state/map/map_listeners.h"
 #include "tests/unit/golden.h"
 
 #define LISTENERS " kafka-listeners="

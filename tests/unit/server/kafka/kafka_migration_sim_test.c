@@ -2,7 +2,7 @@
 #include "tests/unit/server/kafka/kafka_committed_fixture.h"
 
 #include "client/consumer/consumer.h"
-#include "server/state/map_migration.h"
+#include "server/state/map/map_migration.h"
 #include "tests/unit/server/cluster/server_restore_at_fixture.h"
 
 #define FAR (UINT64_C(5) << 31) /* a start that takes several gap batches */

@@ -5,7 +5,7 @@
 #include <math.h>
 
 #include "proto/quota_message.h"
-#include "server/state/stream_quota.h"
+#include "server/state/accounts/stream_quota.h"
 
 enum { REFUSED = KAFKA_E_POLICY_VIOLATION, FULL = KAFKA_E_KAFKA_STORAGE_ERROR };
 #define RESHARD(name) SLUICE__STREAM_RESHARD__KIND__##name

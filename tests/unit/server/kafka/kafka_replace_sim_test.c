@@ -2,7 +2,7 @@
 #include "tests/unit/server/cluster/server_restore_at_fixture.h"
 #include "tests/unit/server/kafka/kafka_compaction_fixture.h"
 
-#include "server/state/restore_image.h"
+#include "server/state/restore/restore_image.h"
 #include "server/tiering/store/rewind_list.h"
 
 enum { DISCARDED = 1000000 }; /* the timestamp of records that a restore must remove */

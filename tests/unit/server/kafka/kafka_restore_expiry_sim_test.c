@@ -2,7 +2,7 @@
 #include "tests/unit/server/kafka/kafka_compaction_fixture.h"
 
 #include "server/aws/endpoint/shard_filter.h"
-#include "server/state/map_log_group.h"
+#include "server/state/map/map_log_group.h"
 #include "tests/unit/server/kafka/kafka_group_requests.h"
 
 enum { KEPT_HOURS = 6, KEPT_MS = KEPT_HOURS * HOUR_MS, OUTAGE_MS = 5 * KEPT_MS, GROUP_BATCHES = 5 };

@@ -6,7 +6,7 @@
 #include "tests/unit/server/cluster/server_backup_fixture.h"
 
 #include "proto/batch_extras.h"
-#include "server/state/map_partitions.h"
+#include "server/state/map/map_partitions.h"
 
 /* A batch of RECORDS records. */
 struct extended_put {
