@@ -78,6 +78,8 @@ unsigned group_peers(const struct group *g, struct group_peer *out, unsigned max
                                      links_is_blocked(g->gs->links, raft_id_node(s->id));
                     out[n].behind = group_far_behind(g, &g->peers[k]);
                     out[n].behind |= g->peers[k].flow.installing;
+                    out[n].out_of_sync =
+                        out[n].behind || group_peer_is_out_of_sync(g, &g->peers[k]);
                     out[n].catch_up_bytes = group_flow_remaining(g, &g->peers[k]);
                     out[n].lacks_bytes = group_lacks(g, &g->peers[k]);
                 }

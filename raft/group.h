@@ -220,6 +220,7 @@ struct group_peer {
     uint64_t raft_id;
     bool voter, standby, recent;
     bool behind;              /* it was given up or needs snapshots, and has not caught up since (README.md, "Replicas that fall behind") */
+    bool out_of_sync;         /* it is behind, or has lagged for long or since it was down */
     uint64_t match_index;
     uint64_t lacks_bytes;     /* of the log; as far as known since this replica leads */
     uint64_t catch_up_bytes;  /* of the log and of older batches; 0 if it keeps up or is down */

@@ -85,7 +85,7 @@ uint64_t group_flow_remaining(const struct group *g, const struct peer *p)
         return p->flow.missing_bytes;
     }
     bool lags = p->ack < p->flow.missed_to || group_far_behind(g, p) ||
-                links_peer_is_slow(g->gs->links, raft_id_node(p->id));
+                links_node_is(g->gs->links, raft_id_node(p->id), LINK_SLOW);
     return p->ack != 0 && lags ? group_lacks(g, p) : 0;
 }
 

@@ -154,6 +154,7 @@ struct peer {
     uint64_t offered_index, offered_at, given_bytes; /* the last of them, where our log ended then (bytes), and how much it was given of what it lacks */
     uint64_t awaited, awaited_ms; /* leader: a commit index that it has to reach, and since when */
     bool lagging;            /* leader: it is late, or was for the previous one (LINK_LAGGING) */
+    uint64_t in_sync_ms;     /* leader: when it was last on time; 0: not since it was down */
     bool refused;            /* candidate: gave us no vote in this term */
     bool full;               /* leader: its disk is nearly full (LINK_FULL) */
 };
@@ -468,6 +469,7 @@ unsigned group_defer_campaign(struct group *g);
 /* Returns true if so many messages wait for a hung disk that further small ones are dropped. */
 bool group_holds_too_many(const struct group *g);
 void group_track_lag(struct group *g, uint64_t now);
+bool group_peer_is_out_of_sync(const struct group *g, const struct peer *p);
 /* Returns how long ago the leader's commit index was what this replica has applied. */
 uint64_t group_lag_ms(const struct group *g);
 

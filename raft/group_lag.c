@@ -184,7 +184,7 @@ static void charge_wait_time(struct group *g, struct lag_limit max)
             p->held_ms += waited;
             p->stuck_ms += waited;
             if (p->held_ms > LAG_PERIOD_MS / 2 || p->stuck_ms >= LAG_STUCK_MS ||
-                links_peer_is_slow(g->gs->links, raft_id_node(p->id))) {
+                links_node_is(g->gs->links, raft_id_node(p->id), LINK_SLOW)) {
                 abandon_replica(g, p);
             }
         }

@@ -3,6 +3,7 @@
 
 #include "group_impl.h"
 #include "links_impl.h"
+#include "raft/links_timing.h"
 
 enum {
     DEFER_MS = 500,
@@ -11,7 +12,8 @@ enum {
     HELD_MAX = 16,
     HELD_FLUSH_MS = 1000,
     LAG_MIN_MS = 1000,
-    LAG_HEARTBEATS = 4
+    LAG_HEARTBEATS = 4,
+    OUT_OF_SYNC_MS = 10000
 };
 
 /* ---- delays ---- */
@@ -94,8 +96,14 @@ uint64_t groups_seeded_bytes(const struct groups *gs)
 
 static bool is_fit_voter(const struct group *g, const struct raft_server *s)
 {
-    return s->role == RAFT_VOTER && s->id != g->raft_id &&
-           peer_is_fit(g->gs, raft_id_node(s->id), g->gs->withdrawal.fit_below_ms);
+    const struct groups *gs = g->gs;
+    uint32_t node = raft_id_node(s->id);
+    if (s->role != RAFT_VOTER || s->id == g->raft_id) {
+        return false;
+    }
+    return gs->withdrawal.fit_below_ms != 0
+               ? peer_is_fit(gs, node, gs->withdrawal.fit_below_ms)
+               : links_peer_up(gs->links, node) && !links_node_is(gs->links, node, LINK_UNFIT);
 }
 
 /* Returns true if one of the fit voters could be elected. */
@@ -137,16 +145,21 @@ static void step_down(struct group *g)
     group_leave(g);
 }
 
+static bool transfer_to_successor(struct group *g)
+{
+    uint64_t successor = choose_successor(g);
+    bool begun = successor != 0 && group_transfer(g, successor, NULL, NULL) == 0;
+    g->transfer_term = begun ? g->raft.current_term : g->transfer_term;
+    return begun;
+}
+
 /* A transfer takes milliseconds, and changes nothing if it fails. A leader that cannot write
  * commits nothing (R2), so it steps down if a transfer has failed or cannot start. */
 static void give_up_leadership(struct group *g)
 {
     bool writes_hang = g->gs->withdrawal.writes_hang;
-    bool has_failed = g->transfer_term == g->raft.current_term;
-    uint64_t successor = writes_hang && has_failed ? 0 : choose_successor(g);
-    if (successor != 0 && group_transfer(g, successor, NULL, NULL) == 0) {
-        g->transfer_term = g->raft.current_term;
-    } else if (writes_hang) {
+    bool has_failed = writes_hang && g->transfer_term == g->raft.current_term;
+    if ((has_failed || !transfer_to_successor(g)) && writes_hang) {
         step_down(g);
     }
 }
@@ -171,12 +184,16 @@ void groups_withdraw(struct groups *gs, struct groups_withdrawal w)
         if ((w.fit_below_ms == 0 && !w.yields) || group_leader(g) != 0) {
             g->deferrals = 0;
         }
-        if (w.fit_below_ms != 0 && group_role(g) == GROUP_LEADER && g->transfer == NULL &&
-            others_can_lead(g)) {
+        if (group_role(g) != GROUP_LEADER || g->transfer != NULL) {
+            continue;
+        }
+        if (w.fit_below_ms != 0 && others_can_lead(g)) {
             give_up_leadership(g);
-        } else if (w.congested && group_role(g) == GROUP_LEADER && g->transfer == NULL &&
-                   g->transfer_term == g->raft.current_term && others_have_majority(g)) {
+        } else if (w.congested && g->transfer_term == g->raft.current_term &&
+                   others_have_majority(g)) {
             step_down(g);
+        } else if (w.fit_below_ms == 0 && w.hands_over) {
+            transfer_to_successor(g);
         }
     }
 }
@@ -222,11 +239,20 @@ static void track_peer_lag(const struct group *g, struct peer *p, uint64_t now)
     bool late = now - p->awaited_ms > lag_limit_ms(g);
     if (p->ack < p->awaited) {
         p->lagging |= late;
+        p->in_sync_ms = links_peer_up(g->gs->links, raft_id_node(p->id)) ? p->in_sync_ms : 0;
         return;
     }
     p->lagging &= late;
+    p->in_sync_ms = !p->lagging && p->awaited != 0 ? now : p->in_sync_ms;
     p->awaited = g->raft.commit_index;
     p->awaited_ms = now;
+}
+
+/* As in Kafka, a busy follower may lag for a while, but one that was away has to catch up. */
+bool group_peer_is_out_of_sync(const struct group *g, const struct peer *p)
+{
+    return p->lagging && p->ack < g->raft.commit_index &&
+           (p->in_sync_ms == 0 || group_now(g) - p->in_sync_ms > OUT_OF_SYNC_MS);
 }
 
 bool group_is_lagging(const struct group *g)

@@ -26,8 +26,9 @@ struct groups_withdrawal {
     uint64_t fit_below_ms; /* 0: the node is not withdrawn */
     bool writes_hang;      /* this lane can neither vote nor commit */
     /* The controller moves the leaderships of a node that is unfit but not withdrawn. */
-    bool yields;    /* the other voters campaign first */
-    bool congested; /* a leader steps down if its transfer fails */
+    bool yields;     /* the other voters campaign first */
+    bool congested;  /* a leader steps down if its transfer fails */
+    bool hands_over; /* the controller has not done so in time, so leaders choose a successor */
 };
 /* Gives up the leadership of every group that fit peers can run, and keeps this lane's replicas
  * from campaigning in those. Call it a few times a second, and once more when the stall has ended.

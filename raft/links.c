@@ -361,6 +361,9 @@ void links_judge(struct links_peer *p, bool by_reset)
     if (up != p->up) {
         p->up = up;
         share_verdict(p);
+        if (!up) { /* after a restart, other records may precede its first LINK_ALIVE */
+            links_note_states(p, LINK_STARTING);
+        }
         p->heard_down = false;
         if (p->links->o.peer_changed != NULL && !p->links->closing) {
             p->links->o.peer_changed(p->links->o.arg, p->node, up, by_reset);

@@ -38,8 +38,8 @@ struct links_clocks {
     uint64_t heard[256];
     uint64_t delays[256]; /* atomic; node << 32 | the delay that it advertises (group_stall.h) */
     uint32_t own_delay_ms; /* atomic */
-    uint32_t slow[256];    /* atomic; the node if it advertises LINK_SLOW, otherwise 0 */
-    bool own_slow;         /* atomic */
+    uint32_t states[256];  /* atomic; node << 8 | the LINK_STATES that it advertises */
+    uint8_t own_states;    /* atomic */
     uint64_t up[(UINT16_MAX + 1) / 64]; /* atomic; a bit per node that is up on lane 0 */
     uint32_t relays[64]; /* atomic; node << 16 | the relay through which lane 0 reaches it, or 0 */
 };

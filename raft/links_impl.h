@@ -212,6 +212,7 @@ uint64_t links_own_delay(const struct links *l);
 void links_note_delay(const struct links_peer *p, uint64_t delay_ms);
 /* links_timing.c: the times that liveness records carry between the same lanes of two nodes. */
 void links_timing_fill(struct links_peer *p, struct link_message *alive);
+void links_note_states(const struct links_peer *p, unsigned states);
 void links_timing_receive(struct links_peer *p, const struct link_message *alive);
 /* Re-evaluates whether the peer is up and tells it. */
 void links_judge(struct links_peer *p, bool by_reset);

@@ -14,25 +14,36 @@ static uint64_t read_clock_us(const struct links_peer *p)
     return env_clock_ns(p->links->o.env) / 1000;
 }
 
-static uint32_t *slow_slot(struct links_clocks *shared, uint32_t node)
+static uint32_t *states_slot(struct links_clocks *shared, uint32_t node)
 {
-    return &shared->slow[node % ARRAY_LEN(shared->slow)];
+    return &shared->states[node % ARRAY_LEN(shared->states)];
 }
 
-void links_set_slow(struct links_clocks *shared, bool slow)
+void links_set_states(struct links_clocks *shared, unsigned states)
 {
-    __atomic_store_n(&shared->own_slow, slow, __ATOMIC_RELAXED);
+    __atomic_store_n(&shared->own_states, (uint8_t)states, __ATOMIC_RELAXED);
 }
 
-bool links_is_slow(const struct links *l)
+static unsigned get_own_states(const struct links *l)
 {
-    return l->o.clocks != NULL && __atomic_load_n(&l->o.clocks->own_slow, __ATOMIC_RELAXED);
+    return l->o.clocks != NULL ? __atomic_load_n(&l->o.clocks->own_states, __ATOMIC_RELAXED) : 0;
 }
 
-bool links_peer_is_slow(const struct links *l, uint32_t node)
+bool links_node_is(const struct links *l, uint32_t node, enum link_state state)
 {
-    return l->o.clocks != NULL &&
-           __atomic_load_n(slow_slot(l->o.clocks, node), __ATOMIC_RELAXED) == node;
+    if (node == l->o.node_id || l->o.clocks == NULL) {
+        return (get_own_states(l) & state) != 0;
+    }
+    uint32_t slot = __atomic_load_n(states_slot(l->o.clocks, node), __ATOMIC_RELAXED);
+    return slot >> 8 == node && (slot & state) != 0;
+}
+
+void links_note_states(const struct links_peer *p, unsigned states)
+{
+    if (p->links->o.lane == 0 && p->links->o.clocks != NULL) {
+        __atomic_store_n(states_slot(p->links->o.clocks, p->node),
+                         p->node << 8 | (states & LINK_STATES), __ATOMIC_RELAXED);
+    }
 }
 
 void links_timing_fill(struct links_peer *p, struct link_message *alive)
@@ -43,9 +54,7 @@ void links_timing_fill(struct links_peer *p, struct link_message *alive)
         alive->b = s->echo_us + (alive->a - s->received_us);
     }
     s->echo_us = 0;
-    if (links_is_slow(p->links)) {
-        alive->flags |= LINK_SLOW;
-    }
+    alive->flags |= get_own_states(p->links);
 }
 
 static void add_sample(struct links_peer *p, uint64_t rtt_us)
@@ -75,10 +84,7 @@ void links_timing_receive(struct links_peer *p, const struct link_message *alive
             s->has_clock = true;
         }
     }
-    if (p->links->o.lane == 0 && p->links->o.clocks != NULL) {
-        __atomic_store_n(slow_slot(p->links->o.clocks, p->node),
-                         (alive->flags & LINK_SLOW) != 0 ? p->node : 0, __ATOMIC_RELAXED);
-    }
+    links_note_states(p, alive->flags);
 }
 
 bool links_get_timing(const struct links *l, uint32_t node, struct link_timing *out)

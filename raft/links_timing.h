@@ -25,10 +25,9 @@ bool links_get_timing(const struct links *l, uint32_t node, struct link_timing *
 /* Returns true if the link's delay is at least LINK_CONGESTED_MS. */
 bool links_is_congested(const struct links *l, uint32_t node);
 
-/* Makes all lanes advertise whether this node's network is slow. May be called on any lane. */
-void links_set_slow(struct links_clocks *shared, bool slow);
-bool links_is_slow(const struct links *l);
-/* Returns true if the peer advertises that its network is slow. */
-bool links_peer_is_slow(const struct links *l, uint32_t node);
+/* Makes all lanes advertise this set of LINK_STATES. May be called on any lane. */
+void links_set_states(struct links_clocks *shared, unsigned states);
+/* Returns true if the node, which may be this one, advertises the state. */
+bool links_node_is(const struct links *l, uint32_t node, enum link_state state);
 
 #endif

@@ -93,6 +93,10 @@ struct actual_group {
     uint64_t seen;              /* serial of the report that last spoke of it */
     struct group_peer peers[REPLICAS_MAX + 2];
     unsigned n_peers;
+    struct {
+        uint16_t current[REPLICAS_MAX]; /* nodes; 0: unused */
+        uint64_t until_ms;
+    } before;                   /* health/leader_change.h */
     bool changing;              /* peers may still go back to what they were */
     struct replica_damage damaged[REPLICAS_MAX]; /* replicas that do not run yet because of it */
     uint64_t lost[LOST_MAX];    /* raft ids whose logs are lost, as their nodes say */
@@ -266,8 +270,10 @@ struct controller {
     uint32_t reported_to;
     unsigned report_from; /* the position in `own` at which the last full report ended */
     /* controller_leaders.c; each may be NULL */
-    struct leader_hints *hints_received; /* from the controller's leader */
-    struct leader_hints *hints;          /* as the lanes have them */
+    struct {
+        struct leader_hints *received;  /* from the controller's leader */
+        struct leader_hints *published; /* as the lanes have them */
+    } leaders, out_of_sync;
     uint64_t hints_map_version;
     bool hints_dirty;
     /* reports: received */
@@ -364,6 +370,7 @@ const char *controller_own_address(const struct controller *c);
 /* controller_leaders.c */
 /* Sends the lanes new leader hints if they have changed. */
 void controller_leaders_publish(struct controller *c);
+void controller_leaders_close(struct controller *c);
 /* On the controller's leader: lets the reply point to its hints. */
 void controller_leaders_fill(const struct controller *c, Sluice__ReportReply *reply);
 void controller_leaders_receive(struct controller *c, const Sluice__ReportReply *reply);

@@ -8,6 +8,7 @@
 #include "server/control/addresses.h"
 #include "server/control/config/config.h"
 #include "server/control/formation/formation.h"
+#include "server/control/health/leader_change.h"
 #include "server/control/health/node_verdicts.h"
 #include "server/control/placement/node_history.h"
 #include "server/control/placement/placement.h"
@@ -141,7 +142,8 @@ static uintptr_t status_hash(const struct controller *c, const struct replica_st
     unsigned n = 18;
     for (unsigned i = 0; i < r->n_peers && i < REPLICAS_MAX + 2; i++) {
         words[n++] = r->peers[i].raft_id;
-        words[n++] = (uint64_t)((r->peers[i].voter ? 1 : 0) | (r->peers[i].standby ? 2 : 0) | (r->peers[i].recent ? 4 : 0) | (r->peers[i].behind ? 8 : 0));
+        words[n++] = (uint64_t)((r->peers[i].voter ? 1 : 0) | (r->peers[i].standby ? 2 : 0) | (r->peers[i].recent ? 4 : 0) | (r->peers[i].behind ? 8 : 0) |
+                                (r->peers[i].out_of_sync ? 16 : 0));
         words[n++] = progress ? r->peers[i].match_index : 0;
         words[n++] = r->peers[i].catch_up_bytes;
     }
@@ -204,6 +206,7 @@ static void add_replica(struct report *x, const struct replica_status *r)
         p->match_index = r->peers[i].match_index;
         p->recent = r->peers[i].recent;
         p->behind = r->peers[i].behind;
+        p->out_of_sync = r->peers[i].out_of_sync;
         p->catch_up_bytes = r->peers[i].catch_up_bytes;
         x->progress_list[x->n_progress++] = p;
         m->n_progress++;
@@ -445,8 +448,7 @@ void reports_close(struct controller *c)
     stream_events_forget(&c->rec.events, NULL);
     placement_close(c);
     free(c->own);
-    free(c->hints);
-    free(c->hints_received);
+    controller_leaders_close(c);
     free(c->own_heats);
     id_table_deinit(&c->own_index);
     id_table_deinit(&c->sent);
@@ -498,6 +500,7 @@ static void take_leader(struct controller *c, struct actual_group *a, uint32_t n
         return; /* it has not heard yet that another one leads */
     }
     if (a->leader_raft_id != r->raft_id || a->term != r->term) {
+        leader_change_begin(c, a);
         a->since_ms = controller_now(c);
     }
     a->leader = node;
@@ -535,7 +538,8 @@ static void take_leader(struct controller *c, struct actual_group *a, uint32_t n
     for (size_t i = 0; i < r->n_progress && a->n_peers < ARRAY_LEN(a->peers); i++) {
         const Sluice__ReplicaProgress *p = r->progress[i];
         a->peers[a->n_peers++] = (struct group_peer){.raft_id = p->raft_id, .voter = p->role == 2, .standby = p->role == 1, .recent = p->recent, .behind = p->behind, .match_index = p->match_index,
-                                                     .catch_up_bytes = p->catch_up_bytes};
+                                                     .catch_up_bytes = p->catch_up_bytes,
+                                                     .out_of_sync = p->out_of_sync || p->behind};
         c->any_catches_up |= p->catch_up_bytes > 0;
     }
 }
@@ -592,6 +596,7 @@ static void take_replica(struct controller *c, uint32_t node, const Sluice__Repl
     } else if (r->role == GROUP_LEADER) {
         take_leader(c, a, node, r);
     } else if (a->leader_raft_id == r->raft_id && r->term >= a->term) {
+        leader_change_begin(c, a);
         a->leader = 0;
         a->leader_raft_id = 0;
         a->ready = false;
@@ -674,6 +679,7 @@ int reports_take(struct controller *c, const Sluice__Report *m, bool *want_compl
         for (size_t i = 0; i < c->actual.cap; i++) {
             struct actual_group *a = c->actual.slots[i].id != 0 ? c->actual.slots[i].value : NULL;
             if (a != NULL && a->leader == m->node && a->seen != c->report_serial) {
+                leader_change_begin(c, a);
                 a->leader = 0;
                 a->ready = false;
             }

@@ -12,6 +12,7 @@
 #include "server/control/controller_impl.h"
 #include "server/control/controller_links.h"
 #include "server/control/controller_status.h"
+#include "server/control/health/leader_change.h"
 #include "server/control/health/node_verdicts.h"
 #include "server/control/placement/placement.h"
 #include "server/control/placement/stream_replicas.h"
@@ -79,8 +80,9 @@ static bool may_be_unopened(const struct controller *c, const struct actual_grou
     bool delayed = stopping || groups_node_delay_ms(c->o.groups, r->node) >= OPEN_DELAY_MS;
     for (unsigned i = 0; group_led(c, a) && i < a->n_peers; i++) {
         if (a->peers[i].raft_id == raft_id_make(r->node, r->generation)) {
-            bool overdue =
-                a->peers[i].match_index == 0 && controller_now(c) - a->since_ms >= OPEN_DELAY_MS;
+            bool overdue = a->peers[i].match_index == 0 &&
+                           controller_now(c) - a->since_ms >= OPEN_DELAY_MS &&
+                           !leader_change_vouches(c, a, r->node);
             return (delayed || overdue) && !a->peers[i].recent;
         }
     }

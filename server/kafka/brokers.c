@@ -4,6 +4,7 @@
 #include "raft/group.h"
 #include "raft/links.h"
 #include "server/kafka/connection.h"
+#include "server/lane/leader_hints.h"
 #include "server/state/map/map_listeners.h"
 #include "server/state/map/replica_count.h"
 
@@ -122,11 +123,18 @@ const struct map_node *kafka_find_remote_broker(const struct kafka_call *call,
     return remote[env_now_ms(l->env) / REMOTE_CHOICE_MS % n_remote];
 }
 
+bool kafka_replica_is_in_sync(const struct lane *l, const struct map_shard *shard,
+                              const struct map_replica *r)
+{
+    return !r->joining && !kafka_node_is_offline(l, cluster_map_node(l->map, r->node)) &&
+           (shard == NULL || !lane_replica_lags(l, shard, r->node));
+}
+
 /* Returns a number that is lower for a replica that is more useful to clients. */
 static unsigned rank_replica(const struct lane *l, const struct map_shard *shard, uint32_t leader,
                              const struct map_replica *r)
 {
-    bool in_sync = !r->joining && !kafka_node_is_offline(l, cluster_map_node(l->map, r->node));
+    bool in_sync = kafka_replica_is_in_sync(l, shard, r);
     unsigned rank = r->node == leader                    ? 0
                     : !in_sync                           ? 4
                     : r->leaving                         ? 3

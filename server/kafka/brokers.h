@@ -45,5 +45,8 @@ const struct map_node *kafka_find_remote_broker(const struct kafka_call *call,
  * two: that of the node `leader`, and then those that are in sync and will stay. */
 bool kafka_replica_is_listed(const struct lane *l, const struct map_shard *shard, uint32_t leader,
                              const struct map_replica *replica);
+/* Returns true if the replica votes, and is neither offline nor lagging. `shard` may be NULL. */
+bool kafka_replica_is_in_sync(const struct lane *l, const struct map_shard *shard,
+                              const struct map_replica *r);
 
 #endif

@@ -3,6 +3,9 @@
 
 #include <stdlib.h>
 
+#include "proto/util/lower_bound.h"
+#include "raft/group.h"
+#include "raft/links_timing.h"
 #include "server/lane/lane.h"
 
 static int compare_group(const void *key, const void *hint)
@@ -23,4 +26,14 @@ uint32_t lane_shard_leader(const struct lane *l, const struct map_shard *shard)
 {
     uint32_t node = leader_hints_find(l->leaders, shard->group);
     return cluster_map_replica(shard, node) != NULL ? node : cluster_map_node_with(l->map, shard);
+}
+
+bool lane_replica_lags(const struct lane *l, const struct map_shard *shard, uint32_t node)
+{
+    const struct leader_hints *h = l->out_of_sync;
+    uint64_t hint = shard->group << LEADER_HINT_NODE_BITS | node;
+    size_t n = h != NULL ? h->n : 0, at = LOWER_BOUND(i, n, h->hints[i] < hint);
+    bool listed = at < n && h->hints[at] == hint;
+    return (listed || links_node_is(groups_links(l->groups), node, LINK_STARTING)) &&
+           node != lane_shard_leader(l, shard);
 }

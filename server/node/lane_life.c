@@ -70,6 +70,7 @@ void lane_free(struct lane *l)
     pacer_close(l);
     routes_deinit(&l->routes);
     free(l->leaders);
+    free(l->out_of_sync);
     audit_limit_deinit(&l->audit_rates);
     audit_limit_deinit(&l->audit_connects);
     fetch_room_deinit(&l->fetch_room);

@@ -21,6 +21,7 @@ enum {
     FIT_DIVISOR = 4,        /* a fit peer's delay is below this fraction of the node's own */
     BACKGROUND_DIVISOR = 8, /* background work may be this much slower while flushes complete */
     RECOVERY_MS = 5000,     /* of progress, before a stall is over */
+    ORDERS_WAIT_MS = 2000,  /* for the controller to move the leaderships of an excluded node */
     PEER_LOSS_MS = 3000,    /* without a fit peer, before a withdrawal ends */
     WITHDRAW_STEP_MS = 500,
     SUSPICION_MS = 200, /* a peer's delay that makes an idle lane probe early */
@@ -48,6 +49,7 @@ struct stall_watch {
     uint64_t delays_ms[2], period_ms;
     uint32_t faults; /* of the node, as last applied to the groups */
     uint64_t recovered_ms, alone_ms;
+    uint64_t excluded_ms; /* when the node was excluded from leadership; 0: it is not */
     uint64_t withdrawn_ms, withdraw_step_ms; /* since the withdrawal, and since its last step */
 };
 
@@ -300,11 +302,16 @@ static void withdraw_groups(struct stall_watch *w)
     w->withdraw_step_ms = 0;
     w->faults = atomic_load(&lane_node(l)->health.faults);
     uint32_t congestion = CONDITION(SLOW_NETWORK) | CONDITION(COPY_FILLS_PORT);
+    uint64_t now_ms = env_now_ms(l->env);
+    bool excluded = conditions_weigh(0, w->faults).leadership == LEADERSHIP_GIVES_UP;
+    w->excluded_ms = !excluded ? 0 : w->excluded_ms != 0 ? w->excluded_ms : now_ms;
+    bool overdue = excluded && now_ms - w->excluded_ms >= ORDERS_WAIT_MS;
     groups_withdraw(l->groups,
                     (struct groups_withdrawal){.fit_below_ms = l->withdrawn ? fit_below_ms(w) : 0,
                                                .writes_hang = w->flush.ms >= probe_interval_ms(w),
                                                .yields = w->faults != 0,
-                                               .congested = (w->faults & congestion) != 0});
+                                               .congested = (w->faults & congestion) != 0,
+                                               .hands_over = overdue});
 }
 
 static void follow_verdict(struct stall_watch *w, uint64_t blocked_before, uint64_t step_ms)

@@ -13,7 +13,8 @@ enum {
     AFTER_SEEDING_MS = 10000,
     /* A node that was cut off catches up from the leaders' logs, which looks like ordinary load. */
     ISOLATED_MS = 2000,
-    AFTER_ISOLATION_MS = 60000
+    AFTER_ISOLATION_MS = 60000,
+    STARTING_MS = 5000 /* until all nodes know which of its replicas are out of sync */
 };
 
 static void publish_lane(struct lane *l, struct lane_network *to)
@@ -52,6 +53,17 @@ static void sum_traffic(struct node *n, uint64_t now_ms)
     h->seeded_bytes = seeded;
 }
 
+static void advertise_states(struct node *n, uint32_t faults, uint64_t now_ms)
+{
+    struct node_health *h = &n->health;
+    h->running_ms = h->running_ms != 0 ? h->running_ms : now_ms;
+    bool catches_up = !n->caught_up && !n->came_up;
+    bool unfit = catches_up || conditions_weigh(0, faults).leadership != LEADERSHIP_NORMAL;
+    bool starting = catches_up && now_ms - h->running_ms < STARTING_MS;
+    links_set_states(&n->clocks, ((faults & CONDITION(SLOW_NETWORK)) != 0 ? LINK_SLOW : 0) |
+                                     (unfit ? LINK_UNFIT : 0) | (starting ? LINK_STARTING : 0));
+}
+
 void node_health_tick(struct lane *l)
 {
     struct node *n = lane_node(l);
@@ -63,15 +75,21 @@ void node_health_tick(struct lane *l)
             sum_traffic(n, now_ms);
         }
     }
-    if (l->number != 0 || n->phase != NODE_PHASE_RUNNING || n->controller == NULL) {
+    if (l->number != 0) {
+        return;
+    }
+    if (n->phase != NODE_PHASE_RUNNING || n->controller == NULL) {
+        links_set_states(&n->clocks, LINK_UNFIT | (n->came_up ? 0 : LINK_STARTING));
         return;
     }
     if (n->came_up && links_isolated_ms(groups_links(l->groups)) >= ISOLATED_MS) {
         h->copying_until_ms = now_ms + AFTER_ISOLATION_MS;
     }
-    uint32_t faults = controller_own_faults(n->controller);
+    /* A node with an expired certificate may be unable to connect to the controller's leader. */
+    uint32_t faults = controller_own_faults(n->controller) |
+                      (node_tls_expired(n) ? CONDITION(CERTIFICATE_EXPIRED) : 0);
     atomic_store(&h->faults, faults);
-    links_set_slow(&n->clocks, (faults & CONDITION(SLOW_NETWORK)) != 0);
+    advertise_states(n, faults, now_ms);
 }
 
 /* Sets *delay_ms to the longest delay of any lane's link. Returns false if none is measured. */

@@ -20,11 +20,12 @@ struct node_health {
         atomic_uint_fast64_t delays[NODES_MAX]; /* peer << 32 | milliseconds; 0: unused */
         atomic_uint_fast64_t sent_bytes, received_bytes, seeded_bytes;
     } lanes[LANES_MAX];
-    atomic_uint faults; /* from the controller's leader; any lane may read them */
+    atomic_uint faults; /* mostly from the controller's leader; any lane may read them */
 
     uint64_t summed_ms, sent_bytes, received_bytes, seeded_bytes; /* the latest sums of the lanes */
     uint64_t bytes_per_s;
     uint64_t copying_until_ms;
+    uint64_t running_ms; /* when the node began to run */
 };
 
 /* Runs at each tick of every lane. */

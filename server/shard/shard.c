@@ -425,7 +425,8 @@ bool shard_answer_if_stale(struct shard *s, struct request *r)
         return true;
     }
     /* Its readers would fall behind, even though the replica itself keeps up. */
-    if (links_is_slow(groups_links(s->lane->groups)) && group_leader(s->group) != 0) {
+    if (links_node_is(groups_links(s->lane->groups), s->lane->node->identity.node_id, LINK_SLOW) &&
+        group_leader(s->group) != 0) {
         request_error(r, SLUICE_E_STALE, "this node's network is slow",
                       raft_id_node(group_leader(s->group)), 0);
         return true;

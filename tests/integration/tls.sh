@@ -140,4 +140,16 @@ check "it is taken when it is" until_ok 40 shown
 
 check "all that was put is there" exits 0 "$sluice" get s
 check "  once" cmp <(sort "$work/out") <(sort "$work/put")
+leaders() { "$sluice" -o json shard list s | jq '.[].leader'; }
+leads_nothing() { leaders | grep -q . && ! leaders | grep -qx "$1"; }
+expiring=$(leaders | sort | tail -n 1)
+# A loaded node may read the file only after it has expired, and then keeps the old certificate.
+expire() {
+    "$sluice" cert node "$certs" "$expiring" 127.0.0.1 --force --days 1 \
+        --from $(($(date +%s) - 86400 + 3)) 2>/dev/null
+    kill -HUP "${pids[expiring - 1]}"
+    until_ok 10 leads_nothing "$expiring"
+}
+check "a node whose certificate has expired hands its shards over" until_ok 30 expire
+check "  and a new client writes to all of them" exits 0 "$sluice" put s <<<"$(seq 100)"
 check "no node was started anew" kill -0 "${pids[@]}"

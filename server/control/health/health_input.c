@@ -9,6 +9,7 @@
 #include "server/control/controller_status.h"
 #include "server/control/formation/replacement.h"
 #include "server/control/health/health_impl.h"
+#include "server/control/health/leader_change.h"
 #include "server/control/health/node_verdicts.h"
 #include "server/state/map/replica_count.h"
 #include "server/tiering/store/store_role.h"
@@ -170,26 +171,29 @@ static bool is_intact(const struct map_shard *s, const struct actual_group *a, u
 }
 
 /* The leader's configuration decides who votes. Without a leader, no replica is known to be
- * current, except in a new shard, which has no records. */
+ * current, except in a new shard, which has no records, and during a change of leader. */
 static void gather_shard(const struct health_gathering *x, const struct map_shard *s,
                          struct health_group *g)
 {
     const struct actual_group *a = actual_group(x->c, s->group);
-    bool led = group_led(x->c, a);
+    bool led = group_led(x->c, a), is_new = s->coming || s->stream->status == STREAM_CREATING;
+    bool electing = leader_change_is_pending(x->c, a);
     g->shard = s;
-    g->leader = led ? position_of(x, a->leader) : HEALTH_NO_LEADER_NODE;
-    g->forming = s->coming || s->stream->status == STREAM_CREATING;
-    if (led && !g->forming) {
+    g->leader = led && !electing ? position_of(x, a->leader) : HEALTH_NO_LEADER_NODE;
+    g->forming = is_new || electing;
+    if (led && !is_new) {
         for (const struct group_peer *p = a->peers; p < a->peers + a->n_peers; p++) {
+            uint32_t node = raft_id_node(p->raft_id);
+            bool responsive = p->recent || leader_change_vouches(x->c, a, node);
             if (p->voter) {
-                add_voter(x, g, raft_id_node(p->raft_id), p->recent && is_intact(s, a, p->raft_id),
-                          p->behind);
+                add_voter(x, g, node, responsive && is_intact(s, a, p->raft_id), p->out_of_sync);
             }
         }
     } else {
         for (const struct map_replica *r = s->replicas; r < s->replicas + s->n_replicas; r++) {
             if (!r->joining) {
-                add_voter(x, g, r->node, g->forming, false);
+                add_voter(x, g, r->node, g->forming,
+                          !is_new && !leader_change_vouches(x->c, a, r->node));
             } else if (!led) {
                 g->voters |= node_set_of(x, r->node); /* the last leader may have promoted it */
             }
@@ -208,9 +212,11 @@ static void gather_streams(const struct health_gathering *x, const struct cluste
             continue;
         }
         uint32_t wanted = replica_count_wanted(map, s, x->c->settings->replicas);
+        uint32_t min_in_sync = internal ? 0 : replica_count_in_sync(map, s);
         for (unsigned k = 0; k < s->n_shards; k++) {
             struct health_group *g = &groups[x->in->n_groups++];
             g->wanted = (uint8_t)wanted;
+            g->min_in_sync = s->shards[k].closed ? 0 : (uint8_t)min_in_sync;
             gather_shard(x, &s->shards[k], g);
         }
     }

@@ -158,6 +158,9 @@ static void evaluate_losses(struct health_evaluation *e, const struct health_gro
     }
     /* A rolling restart must not outrun DNS, or clients would be left with no valid address. */
     uint64_t remaining = counted & ~in->stop & ~nodes_with(e, HEALTH_ADDRESS_UNCONFIRMED);
+    if ((g->voters & in->stop) != 0 && count_bits(counted & ~in->stop) < g->min_in_sync) {
+        add_group(&findings[HEALTH_STOP_MIN_IN_SYNC], g, g->voters & in->stop);
+    }
     /* Puts do not wait for a node with a slow network, so it may be unable to follow them. */
     remaining &= ~nodes_with(e, HEALTH_SLOW_NETWORK);
     if ((g->voters & in->stop) != 0 && !has_linked_set(e, remaining, majority)) {
@@ -263,7 +266,7 @@ void health_evaluate(const struct health_input *in, struct health_report *out)
     out->zone_quorum = quorum_verdict(out, in->n_zones > 1, HEALTH_ZONE_QUORUM, HEALTH_ZONE_EXEMPT);
     out->stop = quorum_verdict(out, in->stop != 0, HEALTH_STOP_BLOCKED, HEALTH_STOP_EXEMPT);
     add_nodes(&out->findings[HEALTH_STOP_REPLACES], nodes_with(&e, HEALTH_DUPLICATE) & in->stop);
-    out->stop = out->findings[HEALTH_STOP_REPLACES].found ? HEALTH_VERDICT(NO) : out->stop;
+    out->stop = has_severity(out, HEALTH_SEVERITY(BLOCKS_STOP)) ? HEALTH_VERDICT(NO) : out->stop;
     out->status = has_severity(out, HEALTH_SEVERITY(UNAVAILABLE)) ? HEALTH_STATUS(UNAVAILABLE)
                   : has_severity(out, HEALTH_SEVERITY(DEGRADED))  ? HEALTH_STATUS(DEGRADED)
                   : has_severity(out, HEALTH_SEVERITY(RISK))      ? HEALTH_STATUS(AT_RISK)

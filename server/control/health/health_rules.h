@@ -31,6 +31,7 @@
     X(SPACE_PENDING, "estimate_pending", UNKNOWN) \
     X(STOP_BLOCKED, "stop_loses_majority", BLOCKS_STOP) \
     X(STOP_REPLACES, "stop_replaces_node", BLOCKS_STOP) \
+    X(STOP_MIN_IN_SYNC, "stop_below_min_insync", BLOCKS_STOP) \
     X(UNAVAILABLE, "unavailable", UNAVAILABLE) \
     X(REPLACED, "cluster_replaced", UNAVAILABLE) \
     X(DOWN, "node_down", DEGRADED) \
@@ -97,9 +98,10 @@ struct health_group {
     uint64_t responsive; /* the voters that respond to the leader */
     uint64_t current;    /* those of them that are not behind */
     uint8_t n_voters;
-    uint8_t wanted; /* the voters that it should have, given enough nodes */
-    uint8_t leader; /* or HEALTH_NO_LEADER_NODE */
-    bool forming;   /* it is new, and needs no leader yet */
+    uint8_t wanted;      /* the voters that it should have, given enough nodes */
+    uint8_t leader;      /* or HEALTH_NO_LEADER_NODE */
+    uint8_t min_in_sync; /* the voters that its Kafka producers need; 0: a majority */
+    bool forming;        /* it is new or is changing its leader, and needs none yet */
     bool under_replicated;
 };
 

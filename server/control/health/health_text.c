@@ -29,6 +29,10 @@ static const struct {
                              "Resolve the other findings first, or stop fewer nodes."},
     [HEALTH_STOP_REPLACES] = {"Stopping $N would let an empty disk replace it for good.",
                               "Stop that process first, unless you intend this replacement."},
+    [HEALTH_STOP_MIN_IN_SYNC] =
+        {"Stopping $N would leave $G below min.insync.replicas, and stall Kafka producers.",
+         "If all nodes are healthy, lower the setting to a majority: 'sluice stream update NAME "
+         "--delete-config min.insync.replicas'. To accept the stall, check without --stop."},
     [HEALTH_UNAVAILABLE] = {"There is no working leader with a majority for $G.",
                             "Resolve the findings about nodes. If there are none, run 'sluice "
                             "cluster status' for the reason."},

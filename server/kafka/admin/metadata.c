@@ -20,7 +20,8 @@ static bool is_broker(const struct kafka_call *call, int32_t node)
     return kafka_node_is_reachable(call, member) && kafka_node_takes_clients(call, member);
 }
 
-static void add_replica(const struct lane *l, const struct map_replica *replica,
+static void add_replica(const struct lane *l, const struct map_shard *shard,
+                        const struct map_replica *replica,
                         struct kafka_metadata_response_partition *out)
 {
     const struct map_node *node = cluster_map_node(l->map, replica->node);
@@ -28,7 +29,7 @@ static void add_replica(const struct lane *l, const struct map_replica *replica,
     out->replica_nodes[out->n_replica_nodes++] = id;
     if (kafka_node_is_offline(l, node)) {
         out->offline_replicas[out->n_offline_replicas++] = id;
-    } else if (!replica->joining) {
+    } else if (kafka_replica_is_in_sync(l, shard, replica)) {
         out->isr_nodes[out->n_isr_nodes++] = id;
     }
 }
@@ -41,12 +42,12 @@ static void add_replicas(const struct lane *l, const struct map_shard *shard,
     uint32_t leader = (uint32_t)out->leader_id;
     out->n_replica_nodes = out->n_isr_nodes = out->n_offline_replicas = 0;
     if (preferred != NULL && kafka_replica_is_listed(l, shard, leader, preferred)) {
-        add_replica(l, preferred, out);
+        add_replica(l, shard, preferred, out);
     }
     for (unsigned i = 0; i < shard->n_replicas; i++) {
         const struct map_replica *replica = &shard->replicas[i];
         if (replica != preferred && kafka_replica_is_listed(l, shard, leader, replica)) {
-            add_replica(l, replica, out);
+            add_replica(l, shard, replica, out);
         }
     }
 }
@@ -77,11 +78,11 @@ static int32_t choose_broker(const struct kafka_call *call, const struct map_sha
 static void add_stand_ins(const struct lane *l, uint32_t replicas,
                           struct kafka_metadata_response_partition *out)
 {
-    add_replica(l, &(struct map_replica){.node = (uint32_t)out->leader_id}, out);
+    add_replica(l, NULL, &(struct map_replica){.node = (uint32_t)out->leader_id}, out);
     for (unsigned i = 0; i < l->map->n_nodes && out->n_replica_nodes < (int32_t)replicas; i++) {
         const struct map_node *node = &l->map->nodes[i];
         if (node->state != NODE_REMOVED && (int32_t)node->id != out->leader_id) {
-            add_replica(l, &(struct map_replica){.node = node->id}, out);
+            add_replica(l, NULL, &(struct map_replica){.node = node->id}, out);
         }
     }
 }

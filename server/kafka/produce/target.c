@@ -72,22 +72,15 @@ bool kafka_target_lacks_replicas(const struct kafka_call *call, const struct map
 {
     const struct kafka_produce_request *request = call->request;
     const struct lane *l = call->lane;
-    const struct map_stream *s = shard->stream;
-    const char *setting = map_stream_config(s, "min.insync.replicas");
-    if (setting == NULL || request->acks >= 0 || l->map->level < FEATURE_LEVEL_MIN_IN_SYNC) {
-        return false;
-    }
-    /* As in Kafka, the replication factor limits the setting. */
-    uint64_t required =
-        min_u64(strtoull(setting, NULL, 10), replica_count_without_spare(s, s->replicas));
-    if (required <= s->replicas / 2 + 1) {
+    uint32_t required = replica_count_in_sync(l->map, shard->stream);
+    if (required == 0 || request->acks >= 0) {
         return false;
     }
     unsigned in_sync = 0;
     for (const struct map_replica *r = shard->replicas; r < shard->replicas + shard->n_replicas;
          r++) {
-        in_sync += !r->joining && r == cluster_map_replica(shard, r->node) &&
-                   !kafka_node_is_offline(l, cluster_map_node(l->map, r->node));
+        in_sync +=
+            r == cluster_map_replica(shard, r->node) && kafka_replica_is_in_sync(l, shard, r);
     }
     return in_sync < required;
 }

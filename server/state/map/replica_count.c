@@ -1,6 +1,8 @@
 /* See replica_count.h. */
 #include "server/state/map/replica_count.h"
 
+#include <stdlib.h>
+
 #include "proto/base.h"
 #include "server/state/controller_entry.h"
 #include "server/state/map/map_internal.h"
@@ -179,4 +181,16 @@ void replica_count_doubt_others(struct map_shard *s, const struct map_replica *l
     for (unsigned i = 0; s->n_replicas > 2 && i < s->n_replicas; i++) {
         s->replicas[i].doubtful |= &s->replicas[i] != lost;
     }
+}
+
+uint32_t replica_count_in_sync(const struct cluster_map *map, const struct map_stream *s)
+{
+    const char *setting = map_stream_config(s, "min.insync.replicas");
+    if (setting == NULL || map->level < FEATURE_LEVEL_MIN_IN_SYNC) {
+        return 0;
+    }
+    /* As in Kafka, the replication factor limits the setting. */
+    uint64_t required =
+        min_u64(strtoull(setting, NULL, 10), replica_count_without_spare(s, s->replicas));
+    return required > s->replicas / 2 + 1 ? (uint32_t)required : 0;
 }

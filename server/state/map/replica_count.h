@@ -64,4 +64,8 @@ unsigned replica_count_pending_shards(const struct map_stream *s);
  * before its removal from the group is confirmed. */
 void replica_count_doubt_others(struct map_shard *s, const struct map_replica *lost);
 
+/* Returns the replicas that must be in sync for Kafka's writes with acks=all, or 0 if the stream's
+ * min.insync.replicas requires no more than a majority. */
+uint32_t replica_count_in_sync(const struct cluster_map *map, const struct map_stream *s);
+
 #endif

@@ -248,6 +248,17 @@ STORY(a_leader_whose_name_leads_to_another_node_hands_over)
     CHECK(count_led(w, 0) == 0 && (findings(w) & health_bit(HEALTH_UNREACHABLE)) != 0);
 }
 
+/* The controller's leader needs a new connection for its orders. */
+STORY(a_leader_that_no_order_reaches_hands_over_by_itself)
+{
+    start(w, STREAMS);
+    unsigned node = (controller_node(w) + 1) % 3;
+    CHECK(count_led(w, node) == 1);
+    point_name(w, node, w->nodes[3].host);
+    write_for(w, 25);
+    CHECK(count_led(w, node) == 0 && leader_changes == 1);
+}
+
 static struct world *tls_world;
 static struct certificate authority;
 
@@ -379,6 +390,7 @@ int main(void)
         cmocka_unit_test(a_distant_node_keeps_leading_and_has_its_round_trip_measured),
         cmocka_unit_test(a_restarted_node_leads_only_once_its_name_is_current),
         cmocka_unit_test(a_leader_whose_name_leads_to_another_node_hands_over),
+        cmocka_unit_test(a_leader_that_no_order_reaches_hands_over_by_itself),
         cmocka_unit_test(with_tls_stale_names_are_found_with_few_handshakes),
         cmocka_unit_test(an_outage_of_all_names_is_no_fault),
         cmocka_unit_test(a_name_that_never_works_inside_the_cluster_is_no_fault),
