@@ -369,8 +369,9 @@ void client_report_rewind(struct sluice_client *c, const char *format, ...)
     __attribute__((format(printf, 2, 3)));
 /* Reports that a restore has discarded the records before a reader's offset. */
 void stream_report_lost_position(struct stream *s, uint32_t shard, uint64_t offset);
-/* Remembers the cluster's id from a node's hello, and reports a change. */
-void client_check_cluster_id(struct node *n, ProtobufCBinaryData id);
+/* Remembers the cluster's id from a node's hello, and reports a change. Returns false for another
+ * cluster's node while the known cluster may still exist: an emptied node can form a second one. */
+bool client_accept_cluster_id(struct node *n, ProtobufCBinaryData id);
 /* Returns true if the reply cannot follow from the known map of the same stream. */
 bool stream_map_is_rewound(const struct stream *s, const Sluice__StreamReply *reply);
 /* Why a reader ends whose shard a restore has removed. */

@@ -101,8 +101,9 @@ const char *hello_accept_reply(struct node *n, const struct answer *a)
     const char *error = ok ? NULL : "malformed handshake reply";
     if (ok && expected != 0 && reply->node_id != expected) {
         error = "a different node responded at this address; its DNS record may be outdated";
+    } else if (ok && !client_accept_cluster_id(n, reply->cluster_id)) {
+        error = "the node at this address belongs to another cluster";
     } else if (ok) {
-        client_check_cluster_id(n, reply->cluster_id);
         n->id = reply->node_id;
         n->incarnation = reply->incarnation;
         n->replaced = false;

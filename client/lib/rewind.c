@@ -8,6 +8,8 @@
 
 #include "client/lib/client_impl.h"
 
+#define ATTEMPT_MAX_NS 10000000000ull /* to find that one address fails */
+
 void client_report_rewind(struct sluice_client *c, const char *format, ...)
 {
     char message[SLUICE_MESSAGE_MAX];
@@ -31,21 +33,40 @@ void stream_report_lost_position(struct stream *s, uint32_t shard, uint64_t offs
                          s->name, shard, (unsigned long long)offset);
 }
 
-void client_check_cluster_id(struct node *n, ProtobufCBinaryData id)
+/* Returns true if an address other than n's may still lead to the client's cluster. A client that
+ * makes one request at a time needs a while to try them all. */
+static bool cluster_may_remain(const struct node *n)
+{
+    const struct sluice_client *c = n->client;
+    uint64_t now = env_now_ns(c->env), recent_ns = c->n_nodes * ATTEMPT_MAX_NS;
+    for (const struct node *other = c->nodes; other != NULL; other = other->next) {
+        if (other != n && other != n->first &&
+            (other->failures == 0 || now > other->retry_at_ns + recent_ns)) {
+            return true;
+        }
+    }
+    return false;
+}
+
+bool client_accept_cluster_id(struct node *n, ProtobufCBinaryData id)
 {
     struct sluice_client *c = n->client;
     static const uint8_t none[sizeof c->cluster_id];
     if (id.len != sizeof none || memcmp(id.data, none, sizeof none) == 0) {
-        return; /* the node has not joined a cluster yet */
+        return true; /* the node has not joined a cluster yet */
     }
     if (memcmp(c->cluster_id, none, sizeof none) != 0 &&
         memcmp(c->cluster_id, id.data, sizeof none) != 0) {
+        if (cluster_may_remain(n)) {
+            return false;
+        }
         client_report_rewind(c,
                              "the cluster was replaced: %s now belongs to another one, which has "
                              "none of the previous records",
                              n->address);
     }
     memcpy(c->cluster_id, id.data, sizeof none);
+    return true;
 }
 
 bool stream_map_is_rewound(const struct stream *s, const Sluice__StreamReply *reply)

@@ -405,6 +405,7 @@ static inline void fake_frame(struct fake_conn *c, const struct frame *f)
         Sluice__HelloReply r = SLUICE__HELLO_REPLY__INIT;
         r.version = 1;
         r.node_id = c->node->id;
+        r.cluster_id = (ProtobufCBinaryData){sizeof c->node->cluster_id, c->node->cluster_id};
         r.record_max = 1 << 20;
         r.in_flight_max = 100;
         r.lanes = c->node->fake->n_lanes;

@@ -67,6 +67,7 @@ struct fake_node {
     unsigned hellos_to_refuse, refused;
     /* the node was removed from the cluster, and refuses every hello for that reason */
     bool removed;
+    uint8_t cluster_id[16];
     struct fake_conn *conns;
     uint64_t puts, fetches, describes;
     /* connections accepted; puts that arrived on a lane other than their shard's */

@@ -83,6 +83,50 @@ static void test_each_node_is_asked_twice(void **state)
     fake_close(f);
 }
 
+static void move_to_cluster(struct fake *f, unsigned node, uint8_t cluster)
+{
+    fake_node_kill(&f->nodes[node]);
+    fake_run(f, 20);
+    f->nodes[node].cluster_id[0] = cluster;
+    f->nodes[node].describes = 0;
+    fake_node_start(&f->nodes[node]);
+}
+
+static void describe_often(struct load *l)
+{
+    for (unsigned i = 0; i < 2 * FAKE_NODES; i++) {
+        assert_int_equal(sluice_stream_describe(l->client, "s", told, l), 0);
+        fake_finish(l->fake);
+        assert_int_equal(l->last_code, 0);
+        fake_run(l->fake, 10);
+    }
+}
+
+/* An emptied node can form a second cluster, which would deny that the streams exist. */
+static void test_another_cluster_is_used_only_once_the_first_is_gone(void **state)
+{
+    (void)state;
+    struct fake *f = fake_open(1);
+    for (unsigned i = 0; i < FAKE_NODES; i++) {
+        f->nodes[i].cluster_id[0] = 1;
+    }
+    struct load l = {.fake = f, .client = fake_client(f, NULL)};
+    describe_often(&l);
+    for (unsigned i = 0; i < FAKE_NODES - 1; i++) {
+        uint64_t accepted = f->nodes[i].accepted;
+        move_to_cluster(f, i, 2);
+        describe_often(&l);
+        assert_true(f->nodes[i].accepted > accepted);
+        assert_int_equal(f->nodes[i].describes + l.client->stats.rewinds, 0);
+    }
+    move_to_cluster(f, FAKE_NODES - 1, 2);
+    describe_often(&l);
+    assert_int_equal(l.client->stats.rewinds, 1);
+    sluice_client_close(l.client, NULL, NULL);
+    fake_run(f, 20);
+    fake_close(f);
+}
+
 /* A node of the cluster that moves each day takes one place in the list. The client's own endpoints stay as they were given. */
 static void test_a_node_that_moves_takes_one_place(void **state)
 {
@@ -198,6 +242,7 @@ int main(void)
         cmocka_unit_test(test_one_wrong_node_is_passed_by),
         cmocka_unit_test(test_a_removed_node_is_passed_by), cmocka_unit_test(test_only_removed_nodes_are_known), cmocka_unit_test(test_none_is_left),
         cmocka_unit_test(test_each_node_is_asked_twice),
+        cmocka_unit_test(test_another_cluster_is_used_only_once_the_first_is_gone),
         cmocka_unit_test(test_a_node_that_moves_takes_one_place),
         cmocka_unit_test(test_a_single_node_keeps_the_address_that_works),
         cmocka_unit_test(test_a_replaced_node_is_found_at_its_other_address),
