@@ -57,9 +57,11 @@ struct sim_options {
     void (*exited)(void *arg, struct sim_host *host, int exit_code, const char *why); /* env_fatal or env_stop of the first loop */
     void (*turn)(void *arg, struct sim_host *host, bool begins); /* around each turn of a loop, for who counts what hosts do; may be NULL */
     void *arg;
+    bool page_cache; /* processes have file_read_cached(), which misses one read in eight */
 };
 
 struct sim *sim_open(const struct sim_options *o);
+uint64_t sim_cached_reads(const struct sim *s); /* those that the page cache has served */
 void sim_close(struct sim *s);
 
 /* A machine. name is also its address for env_listen/env_connect ("n1"), copied. Disk options start as the world's. */

@@ -242,6 +242,7 @@ int sim_file_open(struct env *e, const char *path, unsigned flags, struct env_fi
 void sim_file_close(struct env *e, struct env_file *f);
 int64_t sim_file_size(struct env *e, struct env_file *f);
 int64_t sim_file_allocated(struct env *e, struct env_file *f);
+bool sim_file_read_cached(struct env *e, struct env_file *f, void *buf, size_t n, uint64_t pos);
 ssize_t sim_file_pread(struct env *e, struct env_file *f, void *buf, size_t n, uint64_t pos);
 int sim_file_pwrite(struct env *e, struct env_file *f, const void *buf, size_t n, uint64_t pos);
 int sim_file_sync(struct env *e, struct env_file *f);
@@ -480,7 +481,8 @@ struct sim_process {
 
 struct sim {
     struct sim_options opt;
-    uint64_t now, seq, events, hash;
+    uint64_t now, seq, events, hash, cached_reads;
+    struct env_ops ops; /* of all its loops */
     struct sim_heap_slot *heap;
     size_t n_heap, cap_heap;
     struct sim_pool event_pool, timer_pool, link_pool, listener_pool;

@@ -185,6 +185,21 @@ ssize_t sim_file_pread(struct env *e, struct env_file *f, void *buf, size_t n, u
     return dying(sim_blocking_call(e, SIM_HANG_READS)) ? -EIO : read_part(f, buf, n, pos);
 }
 
+bool sim_file_read_cached(struct env *e, struct env_file *f, void *buf, size_t n, uint64_t pos)
+{
+    enum { MISS_PPM = 125000 };
+    (void)e;
+    struct sim *s = f->proc->sim;
+    bool hit = !sim_rng_chance(&s->rng, MISS_PPM) && read_part(f, buf, n, pos) == (ssize_t)n;
+    s->cached_reads += hit;
+    return hit;
+}
+
+uint64_t sim_cached_reads(const struct sim *s)
+{
+    return s->cached_reads;
+}
+
 int sim_file_pwrite(struct env *e, struct env_file *f, const void *buf, size_t n, uint64_t pos)
 {
     if (dying(sim_blocking_call(e, SIM_HANG_WRITES))) {

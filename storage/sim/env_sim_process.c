@@ -65,7 +65,9 @@ static struct sim_loop *loop_new(struct sim_process *p, const char *name, env_la
 {
     struct sim *s = p->sim;
     struct sim_loop *l = sim_calloc(1, sizeof *l);
-    l->env.ops = &sim_ops;
+    s->ops = sim_ops;
+    s->ops.file_read_cached = s->opt.page_cache ? sim_file_read_cached : NULL;
+    l->env.ops = &s->ops;
     l->env.lane = p->n_loops++;
     l->env.now_ns = sim_host_clock(p->host);
     l->env.watch = p->loops != NULL ? p->loops->env.watch : NULL;

@@ -23,6 +23,7 @@
 #include <unistd.h>
 
 enum { DEATHS_WANTED = 3, ROUNDS_MAX = 12 }; /* per cell of points.h */
+enum { REACH_SEEDS_MIN = 50 };
 enum { TIERING_SEEDS_MIN = 4 }; /* fewer seeds may release nothing by chance */
 enum { PROFILES_MAX = 40, BATCH_MAX = 32, JOBS_MAX = 64, RUNNING_MAX = JOBS_MAX * (BATCH_MAX + 1), SEED_SECONDS_MAX = 240, HARM_SECONDS_MAX = 8, TOLD_MAX = 8 };
 
@@ -50,7 +51,7 @@ struct campaign {
 
 /* told: of the first that failed, again at the end, where nobody overlooks it: their events are long. */
 struct totals { char told[TOLD_MAX][512]; uint64_t allocations; uint32_t deaths[POINTS_CELLS]; uint64_t seeds, failed, simulated_ns, events, acked, unknown, faults, crashes, reshards, pushed;
-                uint64_t released, released_read; };
+                uint64_t released, released_read, seeds_deferring, seeds_gathering; };
 
 static double seconds_now(void)
 {
@@ -123,6 +124,8 @@ static void count(struct totals *t, const struct world_result *r)
     t->pushed += r->pushed;
     t->released += r->released;
     t->released_read += r->released_read;
+    t->seeds_deferring += r->deferred > 0;
+    t->seeds_gathering += r->cached_reads > 0;
     t->allocations = max_u64(t->allocations, r->allocations);
     t->deaths[(r->seed + POINTS_CELLS - 1) % POINTS_CELLS] += (uint32_t)r->deaths;
 }
@@ -429,6 +432,16 @@ int main(int argc, char **argv)
            (unsigned long long)t.reshards, (unsigned long long)t.pushed);
     for (uint64_t i = 0; i < min_u64(t.failed, TOLD_MAX) && !expect_harm; i++) {
         printf("%s\n", t.told[i]);
+    }
+    if (t.seeds_deferring + t.seeds_gathering > 0) {
+        printf("%llu seeds deferred a follower, and %llu gathered records from the page cache\n",
+               (unsigned long long)t.seeds_deferring, (unsigned long long)t.seeds_gathering);
+    }
+    bool is_plain = minutes == 0 && !expect_harm && o.profile->name[0] == '\0' && o.seconds == 0;
+    if (is_plain && t.seeds >= REACH_SEEDS_MIN &&
+        2 * min_u64(t.seeds_deferring, t.seeds_gathering) < t.seeds) {
+        printf("FAIL: most of these seeds missed deferred followers or gathered reads\n");
+        t.failed++;
     }
     if (o.profile->tiering) {
         printf("%llu records released, %llu released records read\n",

@@ -11,6 +11,7 @@
 #include "tests/sim/client_maps.h"
 #include "tests/sim/keys.h"
 #include "tests/sim/loads.h"
+#include "tests/sim/surge.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -24,7 +25,7 @@ struct producer {
     struct sluice_producer *producer;
     struct env_timer timer;
     unsigned number;
-    bool idempotent;
+    bool idempotent, surges;
     uint64_t sent, open;
     uint64_t map_version;        /* that it was last seen with */
 };
@@ -140,7 +141,8 @@ static void put_one(struct producer *p)
     memset(data, (int)(value & 0xff), 4096);
     memcpy(data, &value, sizeof value);
     char key[32];
-    uint64_t number = wanted_key(l);
+    /* Most puts of a surge have one key, so that they overlap in one lane. */
+    uint64_t number = p->surges && value % 8 != 0 ? 1 : wanted_key(l);
     int key_len = key_text(number, key);
     size_t len = 8 + env_random_below(l->producer_env, env_random_below(l->producer_env, 20) == 0 ? 4000 : 200);
     if (l->loads != NULL) {
@@ -176,6 +178,12 @@ static bool bursts(const struct workload *l) { return l->world->options.profile-
 static void arm(struct producer *p)
 {
     struct workload *l = p->workload;
+    uint64_t surge_ns = surge_next_put_ns(l->world);
+    p->surges = surge_ns != 0;
+    if (p->surges) {
+        env_timer_start_ns(&p->timer, surge_ns);
+        return;
+    }
     unsigned rate = l->world->options.operations != 0 ? l->world->options.operations : 30 + (unsigned)(l->world->options.seed % 21);
     rate = l->loads != NULL ? loads_per_s(l->loads) : rate;
     uint64_t mean_us = 1000000ull * PRODUCERS / rate;
@@ -201,7 +209,7 @@ static void put_tick(struct env_timer *t)
         return;
     }
     /* Now and then more at once than one batch holds: several of a producer's batches are under way then. */
-    unsigned n = bursts(p->workload) && env_random_below(p->workload->producer_env, BURST_EVERY) == 0 ? BURST : 1;
+    unsigned n = !p->surges && bursts(p->workload) && env_random_below(p->workload->producer_env, BURST_EVERY) == 0 ? BURST : 1;
     unsigned most = p->workload->loads != NULL ? LOADS_OPEN_MAX : OPEN_MAX;
     for (unsigned i = 0; i < n && p->open < most && !p->workload->paused; i++) {
         put_one(p);

@@ -11,6 +11,7 @@
 #include "tests/sim/operator/operator.h"
 #include "tests/sim/points.h"
 #include "tests/sim/starve.h"
+#include "tests/sim/surge.h"
 #include "tests/sim/tiering.h"
 
 #include <errno.h>
@@ -330,6 +331,7 @@ void run_seed(const struct world_options *o, struct world_result *r)
         .exited = on_exit_of,
         .turn = on_turn,
         .arg = w,
+        .page_cache = surge_is_enabled(o),
     };
     w->sim = sim_open(&so);
     w->n_nodes = o->nodes != 0 ? o->nodes : (sim_random(w->sim) % 5 == 0 ? 5 : 3);
@@ -373,6 +375,7 @@ void run_seed(const struct world_options *o, struct world_result *r)
     if (o->profile->tiering) {
         tiering_begin(w);
     }
+    surge_begin(w);
     uint64_t end = sim_now_ns(w->sim) + seconds * SECOND;
     if (o->faults != 0) {
         faults_begin(w, end);
@@ -437,6 +440,7 @@ out:
     }
     r->trace_hash = sim_trace_hash(w->sim);
     r->events = sim_events(w->sim);
+    r->cached_reads = sim_cached_reads(w->sim);
     r->simulated_ns = sim_now_ns(w->sim);
     if (r->anomalies > 0) {
         sim_print_tail(w->sim, 40);

@@ -94,6 +94,7 @@ struct world_result {
     uint64_t acked, unknown, failed, read, faults, leader_changes, crashes;
     uint64_t anomalies, reshards, pushed;
     uint64_t released, released_read; /* records left to the object store, and read after that */
+    uint64_t deferred, cached_reads;  /* surge.h */
     uint64_t allocations;      /* of the node of which one failed, in its turns (starve.c) */
     uint64_t passages, deaths; /* of the world's place, and there (points.c) */
     unsigned by_kind[32];
@@ -139,6 +140,7 @@ struct world {
     bool healing;
     struct workload *workload;
     char endpoints[WORLD_NODES_MAX * 260];
+    uint64_t surge_ns;         /* when the first surge begins; 0: there is none */
     uint64_t healed_at;        /* ns; when the last fault ended */
     int64_t ahead_ms;          /* what all wall clocks are away from true time */
     struct nonces *nonces;     /* everything that was sealed */
