@@ -16,6 +16,8 @@ enum {
 enum {
     FEATURE_LEVEL_FIRST = 1,
 
+    FEATURE_LEVEL_STREAM_SETTINGS = 2, /* STREAM_CHANGE and STREAM_CREATE_WITH */
+
     FEATURE_LEVEL_CALLERS = 4, /* nodes name the caller of a forwarded request */
 
     FEATURE_LEVEL_EARLY_NUMBERS = 5, /* see machine_numbers_s() */
@@ -136,7 +138,6 @@ enum {
     JOB_LEVEL_STEP_FORMS = 16,
     JOB_SOURCE_FEATURE_LEVEL = 16, /* of "j/h/", "j/t/" and resynchronizing */
     QUERY_SNAPSHOT_LEVEL = 16,
-    SCALING_LIMITS_LEVEL = 16,
 
     FEATURE_LEVEL_NEAR_BOUNDARIES = 17, /* see reshard_is_even() */
     /* Groups store when they began to read a topic, and their coordinators serve ListOffsets. */

@@ -194,7 +194,8 @@ const char *cli_bytes(double n, char out[32]);
 /* ---- commands ---- */
 
 extern const struct cli_command cli_put_command, cli_produce_command, cli_get_command, cli_tail_command, cli_consume_command, cli_transform_command, cli_sql_command, cli_top_command, cli_health_command, cli_usage_command;
-extern const struct cli_command cli_stream_create, cli_stream_update, cli_stream_list, cli_stream_describe, cli_stream_delete, cli_stream_tag, cli_stream_policy, cli_stream_columns, cli_stream_encrypt, cli_stream_explain, cli_stream_metrics;
+extern struct cli_command cli_stream_create, cli_stream_update; /* stream_flags_define() adds options */
+extern const struct cli_command cli_stream_list, cli_stream_describe, cli_stream_delete, cli_stream_tag, cli_stream_policy, cli_stream_columns, cli_stream_encrypt, cli_stream_explain, cli_stream_metrics;
 extern const struct cli_command cli_stream_trim, cli_stream_formats;
 extern const struct cli_command cli_app_list, cli_app_describe, cli_app_leases, cli_app_lag, cli_app_tables, cli_app_items, cli_app_reset, cli_app_streams, cli_app_delete;
 extern const struct cli_command cli_group_list, cli_group_describe, cli_group_lag, cli_group_reset,

@@ -27,6 +27,7 @@
 #include "client/cli/jobs/log_group.h"
 #include "client/cli/lookup.h"
 #include "client/cli/streams/app_skip.h"
+#include "client/cli/streams/stream_flags.h"
 #include "client/cli/streams/transaction.h"
 #include "client/cli/undo.h"
 #include "proto/util/heap.h"
@@ -408,6 +409,7 @@ int main(int argc, char **argv)
     heap_keep_buffers();
     cli_standard_streams();
     cli_job_define_options();
+    stream_flags_define();
     if (argc >= 3 && strcmp(argv[1], "help") == 0 && strcmp(argv[2], "complete") == 0) {
         cli_help_complete(argv + 3, argc - 3);
         return finish_help(CLI_DONE);

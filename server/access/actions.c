@@ -14,6 +14,7 @@
 #include "server/access/actions_jobs.h"
 #include "server/access/actions_kafka.h"
 #include "server/access/actions_quotas.h"
+#include "server/access/actions_stream_options.h"
 #include "server/access/log_rights.h"
 #include "server/access/password.h"
 #include "sluice.pb-c.h"
@@ -144,10 +145,7 @@ void actions_require_trim_for_segments(struct actions *a)
 static void stream_update(struct actions *a)
 {
     static const struct action_choice longer = {{STREAM("IncreaseStreamRetentionPeriod")}}, shorter = {{STREAM("DecreaseStreamRetentionPeriod")}},
-                                      limits = {{{"sluice:UpdateStreamLimits", ACTION_ON_STREAM}}}, record = {{STREAM("UpdateMaxRecordSize")}}, mode = {{STREAM("UpdateStreamMode")}},
-                                      on = {{STREAM("EnableEnhancedMonitoring")}}, off = {{STREAM("DisableEnhancedMonitoring")}}, warm = {{STREAM("UpdateStreamWarmThroughput")}},
                                       seal = {{STREAM("StartStreamEncryption")}}, unseal = {{STREAM("StopStreamEncryption")}},
-                                      distribution = {{STREAM("UpdateStreamRecordDistributionStrategy")}},
                                       columns = {{{"sluice:UpdateStreamColumns", ACTION_ON_STREAM}}};
     const Sluice__StreamUpdate *m = (const Sluice__StreamUpdate *)a->message;
     a->subject.account = m->account;
@@ -162,18 +160,7 @@ static void stream_update(struct actions *a)
     }
     need_if(a, retention && m->retention != SLUICE__STREAM_UPDATE__RETENTION__DOWN, &longer);
     need_if(a, retention && m->retention != SLUICE__STREAM_UPDATE__RETENTION__UP, &shorter);
-    need_if(a, m->limits != 0, &limits);
-    need_if(a, m->record_max != 0, &record);
-    need_if(a, m->mode != 0 || m->set_max_shards || m->reset_peak, &mode);
-    if (m->set_max_shards) {
-        detail(a, "max shards %u%s", m->max_shards, m->reset_peak ? ", reset peak" : "");
-    } else if (m->reset_peak) {
-        detail(a, "reset peak");
-    }
-    need_if(a, m->metrics_on != 0, &on);
-    need_if(a, m->metrics_off != 0, &off);
-    need_if(a, m->warm && m->mode == 0, &warm); /* UpdateStreamMode may set it, too */
-    need_if(a, m->distribution != 0, &distribution);
+    actions_require_stream_options(a, m);
     need_if(a, m->columns != NULL, &columns);
     if (m->formats != NULL) {
         static const struct action_choice formats = {

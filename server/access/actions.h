@@ -29,7 +29,7 @@ enum action_on {
     ACTION_ON_KAFKA_TRANSACTION /* action_subject.kafka_group is the transactional id */
 };
 struct action { const char *name; enum action_on on; };
-enum { ACTIONS_ANY_MAX = 9, ACTIONS_ALL_MAX = 16, ACTIONS_DETAIL_MAX = 320 };
+enum { ACTIONS_ANY_MAX = 9, ACTIONS_ALL_MAX = 20, ACTIONS_DERIVED_MAX = 10, ACTIONS_DETAIL_MAX = 320 };
 struct action_choice { struct action any[ACTIONS_ANY_MAX + 1]; }; /* ends with a name that is NULL */
 
 /* What a message names: "", NULL or 0 where it names none. */
@@ -39,8 +39,8 @@ struct action_subject { const char *account, *stream, *consumer, *key, *alias, *
 struct action_tags { Sluice__Tag *const *set; size_t n_set; char *const *drop; size_t n_drop; };
 struct actions {
     unsigned n;                                      /* 0: nothing is needed */
-    const struct action_choice *all[ACTIONS_ALL_MAX]; /* static, or in of_jobs */
-    struct action_choice of_jobs[4]; /* storage for choices from the descriptors of jobs */
+    const struct action_choice *all[ACTIONS_ALL_MAX]; /* static, or in `derived` */
+    struct action_choice derived[ACTIONS_DERIVED_MAX]; /* storage for choices from descriptors */
     struct action_subject subject;                   /* its texts lie in the message */
     struct action_tags tags;
     struct internal_name stream; /* the subject's, if the message names none */

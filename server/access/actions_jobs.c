@@ -7,7 +7,7 @@
 #include "server/state/cluster_map.h"
 #include "sluice.pb-c.h"
 
-_Static_assert(JOB_KIND_COUNT <= ARRAY_LEN(((struct actions *)0)->of_jobs), "one for each kind");
+_Static_assert(JOB_KIND_COUNT <= ARRAY_LEN(((struct actions *)0)->derived), "one for each kind");
 
 static const struct action_choice run_jobs = {{{"sluice:RunJobs", ACTION_ON_CLUSTER}}};
 
@@ -22,9 +22,9 @@ static struct action_choice make_choice(const struct job_descriptor *d, enum job
 static unsigned require_operation(struct actions *a, const struct action_choice **all, unsigned n,
                                   const struct job_descriptor *d, enum job_operation op)
 {
-    sluice_assert(n < ARRAY_LEN(a->of_jobs));
-    a->of_jobs[n] = make_choice(d, op);
-    all[n] = &a->of_jobs[n];
+    sluice_assert(n < ARRAY_LEN(a->derived));
+    a->derived[n] = make_choice(d, op);
+    all[n] = &a->derived[n];
     return n + 1;
 }
 

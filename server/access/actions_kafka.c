@@ -5,6 +5,7 @@
 
 #include <stdio.h>
 
+#include "proto/stream_options.h"
 #include "sluice.pb-c.h"
 
 /* clang-format off */
@@ -95,10 +96,10 @@ bool actions_change_topic_configs(const Sluice__StreamUpdate *m)
     return other;
 }
 
-static bool is_compaction_time(const char *name)
+static bool removes_records(const char *config)
 {
-    return strcmp(name, "min.compaction.lag.ms") == 0 ||
-           strcmp(name, "max.compaction.lag.ms") == 0 || strcmp(name, "delete.retention.ms") == 0;
+    const struct stream_option *o = stream_option_find_config(config);
+    return o != NULL && o->removes_records;
 }
 
 /* Returns true if the change can remove records earlier. A return to a default can do that too. */
@@ -106,10 +107,10 @@ bool actions_may_remove_records(const Sluice__TopicSettings *t)
 {
     bool removes = t->retention_bytes != 0 || t->cleanup != 0 || t->replace;
     for (size_t i = 0; i < t->n_configs; i++) {
-        removes = removes || is_compaction_time(t->configs[i]->key);
+        removes = removes || removes_records(t->configs[i]->key);
     }
     for (size_t i = 0; i < t->n_unset; i++) {
-        removes = removes || is_compaction_time(t->unset[i]);
+        removes = removes || removes_records(t->unset[i]);
     }
     return removes;
 }

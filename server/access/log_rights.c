@@ -181,8 +181,8 @@ void actions_log_group_change(struct actions *a)
     a->subject.log_group = g->name;
     a->tags = (struct action_tags){g->tags, g->n_tags, m->untag, m->n_untag};
     if (m->change != CHANGE(TAG)) {
-        a->of_jobs[0] = (struct action_choice){{ON_GROUP(name_change_action(m, g))}};
-        a->all[a->n++] = &a->of_jobs[0];
+        a->derived[0] = (struct action_choice){{ON_GROUP(name_change_action(m, g))}};
+        a->all[a->n++] = &a->derived[0];
     }
     if (m->change == CHANGE(CREATE) && (g->retention_days != 0 || g->max_bytes != 0)) {
         a->all[a->n++] = &retain;

@@ -3,6 +3,7 @@
 
 #include "proto/jobs/destination.h"
 #include "client/common/message_json.h"
+#include "proto/stream_options.h"
 
 /* Frees the buffer. */
 static json_t *finish_string(struct strbuf *text)
@@ -91,6 +92,21 @@ static json_t *destination_to_json(const struct job_destination *d)
     return object;
 }
 
+static json_t *stream_options_to_json(void)
+{
+    json_t *all = json_array();
+    const struct stream_option *o;
+    for (size_t i = 0; (o = stream_option_at(i)) != NULL; i++) {
+        if (o->title != NULL) {
+            json_array_append_new(all, json_pack("{s:s, s:s?, s:s?, s:s?, s:I, s:I}", "title",
+                                                 o->title, "field", o->field, "given", o->given,
+                                                 "config", o->config, "min", (json_int_t)o->min,
+                                                 "max", (json_int_t)o->max));
+        }
+    }
+    return all;
+}
+
 json_t *job_kinds_to_json(void)
 {
     json_t *kinds = json_array(), *destinations = json_array(), *connection_kinds = json_array();
@@ -106,9 +122,10 @@ json_t *job_kinds_to_json(void)
     for (size_t i = 0; connection_kind_get(i) != NULL; i++) {
         json_array_append_new(connection_kinds, connection_kind_to_json(connection_kind_get(i)));
     }
-    return json_pack("{s:o, s:o, s:o, s:o}", "kinds", kinds, "destinations", destinations,
+    return json_pack("{s:o, s:o, s:o, s:o, s:o}", "kinds", kinds, "destinations", destinations,
                      "connection_kinds", connection_kinds, "connection_options",
-                     options_to_json(connection_options));
+                     options_to_json(connection_options), "stream_options",
+                     stream_options_to_json());
 }
 
 static void add_setting(void *settings, const struct job_option *o, const char *value,

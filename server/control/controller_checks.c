@@ -2,6 +2,7 @@
 #include "proto/internal_stream.h"
 #include "proto/kafka_acl.h"
 #include "proto/aws_partition.h"
+#include "proto/stream_options.h"
 #include "server/control/config/config.h"
 #include "server/access/password.h"
 #include "server/control/controller_impl.h"
@@ -168,9 +169,6 @@ static int check_create(struct call *call, void *message, const char **why)
     if (m->shards < 1 || m->shards > STREAM_SHARDS_MAX) {
         return invalid(why, "shards must be 1 to 10000");
     }
-    if (m->warm_mibps > STREAM_SHARDS_MAX) {
-        return invalid(why, "the warm throughput is limited to 10000 MiB/s");
-    }
     if (!retention_ok(m->retention_hours)) {
         return invalid(why, "retention must be 24 to 8760 hours");
     }
@@ -180,6 +178,12 @@ static int check_create(struct call *call, void *message, const char **why)
     int code = check_topic(call, m->topic, m->retention_hours, m->record_max, why);
     if (is_long) {
         call->level = FEATURE_LEVEL_LONG_NAMES;
+    }
+    Sluice__StreamUpdate settings = SLUICE__STREAM_UPDATE__INIT;
+    settings.warm_mibps = m->warm_mibps;
+    settings.topic = m->topic;
+    if (code == SLUICE_E_OK && !stream_options_check(&settings, &call->level, call->reason)) {
+        return invalid(why, call->reason);
     }
     if (code == SLUICE_E_OK && m->migration[0] != '\0') {
         code = migration_check_create(call, m, why);
@@ -205,20 +209,12 @@ static int check_encryption(struct call *call, const Sluice__StreamUpdate *m, co
 static int check_update(struct call *call, void *message, const char **why)
 {
     const Sluice__StreamUpdate *m = message;
-    if (m->record_max != 0 || m->mode != 0 || m->metrics_on != 0 || m->metrics_off != 0 || m->warm || m->retention != 0) {
-        call->level = 2;
-    }
-    if (m->distribution != 0) {
-        call->level = controller_entry_level(CONTROLLER_STREAM_CHANGE_WITH);
-    }
+    bool in_range = stream_options_check(m, &call->level, call->reason);
     if (m->topic != NULL || m->distribution == SLUICE__STREAM_UPDATE__DISTRIBUTION__KAFKA) {
-        call->level = FEATURE_LEVEL_KAFKA;
+        call->level = (unsigned)max_u64(call->level, FEATURE_LEVEL_KAFKA);
     }
-    if (m->set_max_shards || m->reset_peak) {
-        call->level = FEATURE_LEVEL_SCALING_LIMITS;
-    }
-    if (m->max_shards > (m->set_max_shards ? STREAM_SHARDS_MAX : 0)) {
-        return invalid(why, "max_shards requires set_max_shards, and is limited to 10000");
+    if (m->max_shards != 0 && !m->set_max_shards) {
+        return invalid(why, "max_shards requires set_max_shards");
     }
     if (m->finish_migration) {
         return migration_check_finish(call, m, why);
@@ -235,17 +231,8 @@ static int check_update(struct call *call, void *message, const char **why)
     if (!retention_ok(m->retention_hours)) {
         return invalid(why, "retention must be 24 to 8760 hours");
     }
-    if (m->warm_mibps > STREAM_SHARDS_MAX) {
-        return invalid(why, "the warm throughput is limited to 10000 MiB/s");
-    }
-    if ((unsigned)m->limits > SLUICE__STREAM_UPDATE__LIMITS__OFF || (unsigned)m->mode > SLUICE__STREAM_UPDATE__MODE__ON_DEMAND
-        || (unsigned)m->retention > SLUICE__STREAM_UPDATE__RETENTION__DOWN || (unsigned)m->distribution > SLUICE__STREAM_UPDATE__DISTRIBUTION__KAFKA) {
-        return invalid(why, "unknown value for limits, mode, retention or distribution");
-    }
-    if (((m->metrics_on | m->metrics_off) & ~(uint32_t)METRICS_ALL) != 0) {
-        return invalid(why, "unknown metrics");
-    }
-    return check_topic(call, m->topic, m->retention_hours, m->record_max, why);
+    int code = check_topic(call, m->topic, m->retention_hours, m->record_max, why);
+    return code != SLUICE_E_OK || in_range ? code : invalid(why, call->reason);
 }
 
 static int check_reshard(struct call *call, void *message, const char **why)

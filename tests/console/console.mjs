@@ -218,9 +218,9 @@ async function deleteDespiteReaders() {
 }
 await step("a stream gets a maximum, and shows it with its peak", async () => {
   await go(page, "#/streams/totals?tab=settings");
-  await page.getByLabel("Open shards (0 for no maximum)").fill("1");
-  await page.getByRole("button", { name: "Set maximum" }).click();
-  await page.getByRole("row", { name: "On-demand maximum 1 shard" }).waitFor();
+  await page.getByLabel("Maximum open shards (0 for none)").fill("1");
+  await page.getByRole("button", { name: "Set maximum open shards" }).click();
+  await page.getByRole("row", { name: "Maximum open shards 1" }).waitFor();
   await page.getByLabel("Capacity mode").selectOption("ON_DEMAND");
   await page.getByRole("button", { name: "Set mode" }).click();
   await page.getByRole("row", { name: "Capacity on demand" }).waitFor();

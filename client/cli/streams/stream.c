@@ -2,6 +2,7 @@
 #include "client/cli/streams/stream_compaction.h"
 #include "client/cli/existing.h"
 #include "client/cli/streams/stream_config.h"
+#include "client/cli/streams/stream_flags.h"
 #include "client/cli/streams/stream_formats.h"
 #include "client/cli/streams/stream_keys.h"
 #include "client/cli/streams/stream_partitions.h"
@@ -9,11 +10,10 @@
 #include "client/cli/streams/stream_replicas.h"
 #include "client/cli/streams/stream_topic.h"
 #include "client/cli/streams/transaction.h"
-#include "proto/feature_levels.h"
 
 #include <stdlib.h>
 
-enum { ACTIVE_WAIT_MS = 30000, WARM_MOST = 10000, ON_DEMAND_SHARDS = 4, RECORD_LEAST = 1 << 20, RECORD_MOST = 10 << 20 };
+enum { ACTIVE_WAIT_MS = 30000, ON_DEMAND_SHARDS = 4 };
 
 static const char *status_text(int status)
 {
@@ -40,8 +40,7 @@ static json_t *stream_json(const Sluice__StreamInfo *s)
     stream_topic_add_json(j, s);
     stream_replicas_add_json(j, s);
     stream_formats_add_json(j, s->formats);
-    json_object_set_new(j, "max_shards",
-                        s->max_shards != 0 ? json_integer(s->max_shards) : json_null());
+    stream_flags_add_json(j, s);
     json_object_set_new(j, "record_max", json_integer((json_int_t)s->record_max));
     json_object_set_new(j, "consumers", json_integer((json_int_t)s->consumers));
     json_object_set_new(j, "key", s->key[0] != '\0' ? json_string(s->key) : json_null());
@@ -97,9 +96,7 @@ static int print_stream(struct cli *c, const Sluice__StreamInfo *s)
     if (s->wanted_replicas > s->replicas || s->shards_pending > 0 || s->spare_replica) {
         printf("replication %s\n", stream_replicas_text(s, replicas));
     }
-    if (s->max_shards != 0) {
-        printf("max shards  %u in on-demand mode\n", s->max_shards);
-    }
+    stream_flags_print(s);
     stream_formats_print(s->formats);
     stream_topic_print(s);
     stream_compaction_print(compaction);
@@ -116,72 +113,6 @@ static int print_stream(struct cli *c, const Sluice__StreamInfo *s)
         printf("%-12s%s = %s\n", i == 0 ? "tags" : "", s->tags[i]->key, s->tags[i]->value);
     }
     return CLI_DONE;
-}
-
-/* False: --limits is neither, as was said. */
-static bool parse_limits(struct cli *c, Sluice__StreamUpdate__Limits *out)
-{
-    const char *limits = cli_value(c, "limits");
-    bool off = limits != NULL && strcmp(limits, "off") == 0;
-    if (limits != NULL && !off && strcmp(limits, "kinesis") != 0) {
-        cli_usage(c, "--limits: expected kinesis or off, not '%s'", limits);
-        return false;
-    }
-    *out = limits == NULL ? SLUICE__STREAM_UPDATE__LIMITS__UNCHANGED : off ? SLUICE__STREAM_UPDATE__LIMITS__OFF : SLUICE__STREAM_UPDATE__LIMITS__KINESIS;
-    return true;
-}
-
-/* False: --distribution is neither, as was said. */
-static bool parse_distribution(struct cli *c, Sluice__StreamUpdate__Distribution *out)
-{
-    const char *text = cli_value(c, "distribution");
-    if (text != NULL && strcmp(text, "kafka") == 0) {
-        *out = SLUICE__STREAM_UPDATE__DISTRIBUTION__KAFKA;
-        return true;
-    }
-    bool spread = text != NULL && strcmp(text, "auto") == 0;
-    if (text != NULL && !spread && strcmp(text, "keys") != 0) {
-        cli_usage(c, "--distribution: expected auto, keys or kafka, not '%s'", text);
-        return false;
-    }
-    *out = text == NULL ? SLUICE__STREAM_UPDATE__DISTRIBUTION__AS_IS
-         : spread       ? SLUICE__STREAM_UPDATE__DISTRIBUTION__AUTO
-                        : SLUICE__STREAM_UPDATE__DISTRIBUTION__BY_KEYS;
-    return true;
-}
-
-/* Right after the creation: nodes of every version know how. */
-static int set_limits(struct cli *c, Sluice__StreamUpdate__Limits limits)
-{
-    Sluice__StreamUpdate m = SLUICE__STREAM_UPDATE__INIT;
-    Sluice__StreamReply *reply = NULL;
-    m.name = (char *)(uintptr_t)c->words[0];
-    m.limits = limits;
-    int status = limits != SLUICE__STREAM_UPDATE__LIMITS__UNCHANGED ? cli_request(c, FRAME_STREAM_UPDATE, &m.base, NULL, &reply) : CLI_DONE;
-    cli_free(reply);
-    if (status != CLI_DONE) {
-        cli_error("stream '%s' was created, but with the cluster's default limits", m.name);
-    }
-    return status;
-}
-
-/* Applies --max-shards to a new stream, because the request that creates it has no such field. */
-static int set_max_shards(struct cli *c, uint64_t max_shards)
-{
-    Sluice__StreamUpdate m = SLUICE__STREAM_UPDATE__INIT;
-    Sluice__StreamReply *reply = NULL;
-    m.name = (char *)(uintptr_t)c->words[0];
-    m.set_max_shards = true;
-    m.max_shards = (uint32_t)max_shards;
-    int status = cli_request(c, FRAME_STREAM_UPDATE, &m.base, NULL, &reply);
-    if (status == CLI_DONE && reply->feature_level < SCALING_LIMITS_LEVEL) {
-        status = cli_error("the cluster ignored --max-shards: upgrade all nodes");
-    }
-    cli_free(reply);
-    if (status != CLI_DONE) {
-        cli_error("stream '%s' was created; set --max-shards with 'sluice stream update'", m.name);
-    }
-    return status;
 }
 
 /* Waits for a stream that another command is creating. Returns CLI_EXISTS or CLI_FAILED. */
@@ -215,55 +146,37 @@ static bool may_describe(struct cli *c)
     return code != SLUICE_E_DENIED;
 }
 
-static bool parse_mode(struct cli *c, bool *on_demand)
-{
-    const char *mode = cli_value(c, "mode");
-    *on_demand = mode != NULL && strcmp(mode, "on-demand") == 0;
-    if (mode != NULL && !*on_demand && strcmp(mode, "provisioned") != 0) {
-        cli_usage(c, "--mode: expected provisioned or on-demand, not '%s'", mode);
-        return false;
-    }
-    return true;
-}
-
 static int create(struct cli *c)
 {
-    bool on_demand;
+    Sluice__StreamUpdate wanted;
     struct stream_topic_options topic;
-    uint64_t shards, replicas, record_max, warm, max_shards;
-    if (!parse_mode(c, &on_demand) || !cli_number(c, "max-shards", 0, 0, 10000, &max_shards) ||
-        !cli_number(c, "shards", on_demand ? 0 : 1, 1, 10000, &shards) ||
-        !stream_topic_parse(c, &topic) ||
-        !cli_number(c, "replicas", 0, 1, 7, &replicas) || !cli_size(c, "record-max", 0, RECORD_LEAST, RECORD_MOST, &record_max) ||
-        !cli_number(c, "warm", 0, 0, WARM_MOST, &warm)) {
+    if (!stream_flags_parse(c, &wanted, &topic)) {
         return CLI_USAGE;
     }
-    Sluice__StreamUpdate__Limits limits;
-    Sluice__StreamUpdate__Distribution distribution;
-    if (!parse_limits(c, &limits) || !parse_distribution(c, &distribution)) {
+    bool on_demand = wanted.mode == SLUICE__STREAM_UPDATE__MODE__ON_DEMAND;
+    uint64_t shards, replicas, record_max = wanted.record_max;
+    uint32_t warm = wanted.warm_mibps, max_shards = wanted.max_shards;
+    if (!cli_number(c, "shards", on_demand ? 0 : 1, 1, 10000, &shards) ||
+        !cli_number(c, "replicas", 0, 1, 7, &replicas)) {
         return CLI_USAGE;
     }
     if (on_demand && cli_value(c, "shards") != NULL) {
         return cli_usage(c, "--shards cannot be combined with --mode on-demand");
     }
-    bool spread = distribution == SLUICE__STREAM_UPDATE__DISTRIBUTION__AUTO;
+    bool spread = wanted.distribution == SLUICE__STREAM_UPDATE__DISTRIBUTION__AUTO;
     if (spread && !on_demand) {
         return cli_usage(c, "--distribution auto requires --mode on-demand");
     }
-    if (warm != 0 && !on_demand) {
-        return cli_usage(c, "--warm requires --mode on-demand");
-    }
-    if (max_shards != 0 && (!on_demand || max_shards < warm)) {
-        return cli_usage(c, "--max-shards %s",
-                         on_demand ? "must be at least --warm" : "requires --mode on-demand");
+    if (max_shards != 0 && max_shards < warm) {
+        return cli_usage(c, "--max-shards must be at least --warm");
     }
     shards = max_shards != 0 && max_shards < ON_DEMAND_SHARDS ? max_shards : shards;
     Sluice__StreamCreate m = SLUICE__STREAM_CREATE__INIT;
     m.name = (char *)(uintptr_t)c->words[0];
     m.shards = (uint32_t)(warm > ON_DEMAND_SHARDS ? warm : shards);
-    m.warm_mibps = (uint32_t)warm;
+    m.warm_mibps = warm;
     m.retention_hours = topic.retention_hours;
-    m.by_partition = distribution == SLUICE__STREAM_UPDATE__DISTRIBUTION__KAFKA;
+    m.by_partition = wanted.distribution == SLUICE__STREAM_UPDATE__DISTRIBUTION__KAFKA;
     m.replicas = (uint32_t)replicas;
     m.on_demand = on_demand;
     m.spread = spread;
@@ -287,11 +200,13 @@ static int create(struct cli *c)
     }
     status = m.topic != NULL || m.by_partition ? stream_topic_confirm(reply->stream) : CLI_DONE;
     if (status == CLI_DONE) {
+        Sluice__StreamUpdate sent = SLUICE__STREAM_UPDATE__INIT;
+        sent.topic = wanted.topic;
+        status = stream_flags_confirm(&sent, reply);
         stream_topic_warn_unused(&topic, reply->stream);
     }
     cli_free(reply);
-    status = status == CLI_DONE && max_shards != 0 ? set_max_shards(c, max_shards) : status;
-    status = status == CLI_DONE ? set_limits(c, limits) : status;
+    status = status == CLI_DONE ? stream_flags_complete_creation(c, &wanted) : status;
     if (status != 0) {
         return status;
     }
@@ -328,7 +243,7 @@ static int create(struct cli *c)
     return status;
 }
 
-const struct cli_command cli_stream_create = {
+struct cli_command cli_stream_create = {
     "stream",
     "create",
     "NAME",
@@ -336,25 +251,8 @@ const struct cli_command cli_stream_create = {
     1,
     "Create a stream. The command waits until its shards have leaders.",
     {{"shards", "N", "number of shards (default 1)"},
-     {"mode", "provisioned|on-demand",
-      "provisioned (default): you choose the number of shards; on-demand: the cluster splits and "
-      "merges them, starting with 4"},
-     {"distribution", "auto|keys|kafka",
-      "keys (default): the partition key selects the shard; auto (on-demand only): records are "
-      "spread evenly over the shards; kafka (provisioned only): the key selects the shard as in "
-      "Kafka's Java client"},
-     {"warm", "N", "on-demand only: throughput in MiB/s that the stream can accept from the start"},
-     {"max-shards", "N", "on-demand only: maximum number of open shards (default 0: no maximum)"},
-     {"retention", "DURATION", "how long records are retained, 1m to forever (default 24h)"},
-     STREAM_TOPIC_OPTIONS,
      STREAM_CONFIG_OPTION,
      {"replicas", "N", "replicas per shard (default: the cluster's replicas setting)"},
-     {"limits", "kinesis|off",
-      "write limits per shard: 1 MiB/s and 1,000 records/s, or none (default: the cluster's limits "
-      "setting)"},
-     {"record-max", "SIZE",
-      "maximum size of a record and its key, 1MiB to 10MiB (default: the cluster's record-max "
-      "setting)"},
      {"tags", "KEY=VALUE,...", "tags to set"},
      {"no-wait", NULL, "do not wait for leaders"},
      CLI_IF_NOT_EXISTS_OPTION},
@@ -362,28 +260,16 @@ const struct cli_command cli_stream_create = {
 
 static int update(struct cli *c)
 {
+    Sluice__StreamUpdate m;
     struct stream_topic_options topic;
-    uint64_t shards, record_max, warm, replicas, max_shards;
-    if (!stream_topic_parse(c, &topic) || !cli_number(c, "replicas", 0, 1, 5, &replicas) ||
-        !cli_number(c, "shards", 0, 1, 10000, &shards) ||
-        !cli_number(c, "max-shards", 0, 0, 10000, &max_shards) ||
-        !cli_size(c, "record-max", 0, RECORD_LEAST, RECORD_MOST, &record_max) || !cli_number(c, "warm", 0, 0, WARM_MOST, &warm)) {
+    uint64_t shards, replicas;
+    if (!stream_flags_parse(c, &m, &topic) || !cli_number(c, "replicas", 0, 1, 5, &replicas) ||
+        !cli_number(c, "shards", 0, 1, 10000, &shards)) {
         return CLI_USAGE;
     }
-    const char *mode = cli_value(c, "mode");
-    bool on_demand;
-    if (!parse_mode(c, &on_demand)) {
-        return CLI_USAGE;
-    }
-    Sluice__StreamUpdate__Limits limits;
-    Sluice__StreamUpdate__Distribution distribution;
-    if (!parse_limits(c, &limits) || !parse_distribution(c, &distribution)) {
-        return CLI_USAGE;
-    }
-    bool settings = limits != SLUICE__STREAM_UPDATE__LIMITS__UNCHANGED || topic.retention_hours != 0 || topic.topic != NULL || record_max != 0 || mode != NULL || cli_value(c, "distribution") != NULL || cli_value(c, "warm") != NULL;
-    settings = settings || cli_value(c, "config") != NULL || cli_value(c, "delete-config") != NULL;
-    bool scaling = cli_value(c, "max-shards") != NULL || cli_flag(c, "reset-peak");
-    settings = settings || scaling;
+    uint64_t record_max = m.record_max;
+    bool settings = stream_flags_are_given(c) || cli_value(c, "config") != NULL ||
+                    cli_value(c, "delete-config") != NULL;
     if (cli_flag(c, "spare-replica") && replicas != 2) {
         return cli_usage(c, "--spare-replica requires --replicas 2");
     }
@@ -407,27 +293,13 @@ static int update(struct cli *c)
     if (status != CLI_DONE) {
         return status;
     }
-    Sluice__StreamUpdate m = SLUICE__STREAM_UPDATE__INIT;
     if (plan != NULL) { /* the settings are valid for this version of this stream */
         m.stream_id = plan->update->stream_id;
         m.settings_version = plan->update->settings_version;
         m.retention = plan->update->retention;
     }
-    m.name = (char *)(uintptr_t)c->words[0];
-    m.retention_hours = topic.retention_hours;
     m.topic = topic.topic;
-    m.limits = limits;
-    m.distribution = distribution;
     m.record_max = (uint32_t)record_max;
-    m.set_max_shards = cli_value(c, "max-shards") != NULL;
-    m.max_shards = (uint32_t)max_shards;
-    m.reset_peak = cli_flag(c, "reset-peak");
-    m.warm = cli_value(c, "warm") != NULL;
-    m.warm_mibps = (uint32_t)warm;
-    if (mode != NULL) {
-        m.mode = on_demand ? SLUICE__STREAM_UPDATE__MODE__ON_DEMAND
-                           : SLUICE__STREAM_UPDATE__MODE__PROVISIONED;
-    }
     Sluice__StreamReply *reply = NULL;
     struct cli_undo undo = {.stream = m.name};
     stream_topic_note_minutes(c, &topic);
@@ -435,8 +307,8 @@ static int update(struct cli *c)
     if (status == 0 && settings) {
         status = cli_request(c, FRAME_STREAM_UPDATE, &m.base, NULL, &reply);
     }
-    if (status == 0 && scaling && reply->feature_level < SCALING_LIMITS_LEVEL) {
-        status = cli_error("the cluster ignored --max-shards and --reset-peak: upgrade all nodes");
+    if (status == 0 && settings) {
+        status = stream_flags_confirm(&m, reply);
     }
     if (status == 0 && m.topic != NULL) {
         status = stream_topic_confirm(reply->stream);
@@ -472,7 +344,7 @@ static int update(struct cli *c)
             cli_print_json(stream_json(reply->stream));
         } else if (!c->json) {
             fprintf(stderr, "updated %s\n", c->words[0]);
-            if (warm > 0) {
+            if (m.warm_mibps > 0) {
                 fprintf(stderr, "run 'sluice stream explain %s' to see when its shards are ready\n",
                         c->words[0]);
             }
@@ -485,31 +357,15 @@ static int update(struct cli *c)
     return status;
 }
 
-const struct cli_command cli_stream_update = {
+struct cli_command cli_stream_update = {
     "stream",
     "update",
     "NAME",
     1,
     1,
     "Update a stream's settings.",
-    {{"retention", "DURATION", "how long records are retained, 1m (one minute) to forever"},
-     STREAM_TOPIC_OPTIONS,
-     STREAM_CONFIG_OPTION,
+    {STREAM_CONFIG_OPTION,
      {"delete-config", "NAME", "return a Kafka topic setting to its default; can be repeated"},
-     {"limits", "kinesis|off", "write limits per shard: 1 MiB/s and 1,000 records/s, or none"},
-     {"record-max", "SIZE", "maximum size of a record and its key, 1MiB to 10MiB"},
-     {"mode", "provisioned|on-demand",
-      "provisioned: you choose the number of shards; on-demand: the cluster splits and merges "
-      "them"},
-     {"distribution", "auto|keys|kafka",
-      "keys: the partition key selects the shard; auto (on-demand only): new records are spread "
-      "evenly over the shards; kafka (provisioned only): the key selects the shard as in Kafka's "
-      "Java client"},
-     {"warm", "N",
-      "on-demand only: throughput in MiB/s that the stream can accept regardless of its recent "
-      "load; 0 turns this off"},
-     {"max-shards", "N", "maximum number of open shards in on-demand mode; 0 removes the maximum"},
-     {"reset-peak", NULL, "forget the peak load of the last 30 days, so that idle shards merge"},
      {"shards", "N",
       "new number of open shards, from half to twice the current number. The key range is divided "
       "equally. With distribution kafka: any higher number"},

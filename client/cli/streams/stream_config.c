@@ -9,7 +9,7 @@
 /* A TopicConfig with its memory. */
 struct config_request {
     Sluice__TopicConfig message;
-    Sluice__Tag tags[CLI_GIVEN_MAX], *set[CLI_GIVEN_MAX + STREAM_TOPIC_CONFIGS];
+    Sluice__Tag tags[CLI_GIVEN_MAX], *set[CLI_GIVEN_MAX + STREAM_OPTIONS_MAX];
     char *unset[CLI_GIVEN_MAX];
     size_t n_tags; /* their keys are allocated */
 };

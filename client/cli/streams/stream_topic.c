@@ -11,9 +11,8 @@
 #include "proto/retention.h"
 #include "proto/util/str.h"
 
-enum { KINESIS_MIN_HOURS = 24, KINESIS_MAX_HOURS = 8760, DAYS_MAX = 36500, TIME_TEXT_SIZE = 32 };
+enum { KINESIS_MIN_HOURS = 24, KINESIS_MAX_HOURS = 8760, TIME_TEXT_SIZE = 32 };
 enum { MINUTE_MS = 60000 };
-#define DURATION_MAX_MS ((uint64_t)DAYS_MAX * UNITS_DAY_MS)
 #define SIZE_MAX_BYTES (1ull << 50)
 
 static const char *const cleanup_names[] = {"unknown", "delete", "compact", "compact,delete"};
@@ -52,12 +51,12 @@ static bool parse_retention(struct cli *c, struct stream_topic_options *out)
             cli_usage(c,
                       "--retention: expected a duration from 1m to %dd, or forever, not '%s'. Add "
                       "a unit, as in 7h for hours or 7d for days",
-                      DAYS_MAX, text);
+                      (int)(STREAM_DURATION_MAX_MS / UNITS_DAY_MS), text);
         }
         out->retention_hours = (uint32_t)n;
         return valid;
     }
-    if (!cli_duration_in(c, "retention", 1, 0, RETENTION_MIN_MS, DURATION_MAX_MS, &n)) {
+    if (!cli_duration_in(c, "retention", 1, 0, RETENTION_MIN_MS, STREAM_DURATION_MAX_MS, &n)) {
         return false;
     }
     uint64_t hours = n / UNITS_HOUR_MS;
@@ -86,57 +85,23 @@ static bool parse_size(struct cli *c, Sluice__TopicSettings *t)
     return valid;
 }
 
-static bool parse_cleanup(struct cli *c, Sluice__TopicSettings *t)
-{
-    for (size_t i = 1; i < ARRAY_LEN(cleanup_names); i++) {
-        if (option_is(c, "cleanup", cleanup_names[i])) {
-            t->cleanup = (Sluice__TopicSettings__Cleanup)i;
-        }
-    }
-    if (t->cleanup == 0 && cli_value(c, "cleanup") != NULL) {
-        cli_usage(c, "--cleanup: expected delete, compact or compact,delete, not '%s'",
-                  cli_value(c, "cleanup"));
-        return false;
-    }
-    return true;
-}
-
-static bool parse_compaction(struct cli *c, struct stream_topic_options *out)
-{
-    static const struct {
-        const char *option, *config;
-        uint64_t min_ms;
-    } durations[STREAM_TOPIC_CONFIGS] = {{"min-compaction-lag", "min.compaction.lag.ms", 0},
-                                         {"max-compaction-lag", "max.compaction.lag.ms", 1},
-                                         {"tombstone-retention", "delete.retention.ms", 0}};
-    for (size_t i = 0; i < ARRAY_LEN(durations); i++) {
-        uint64_t ms;
-        if (!cli_duration_in(c, durations[i].option, 1, 0, durations[i].min_ms, DURATION_MAX_MS,
-                             &ms)) {
-            return false;
-        }
-        if (cli_value(c, durations[i].option) != NULL) {
-            snprintf(out->values[i], sizeof out->values[i], "%" PRIu64, ms);
-            sluice__tag__init(&out->configs[i]);
-            out->configs[i].key = (char *)(uintptr_t)durations[i].config;
-            out->configs[i].value = out->values[i];
-            out->list[out->settings.n_configs++] = &out->configs[i];
-            out->has_compaction_options = true;
-        }
-    }
-    return true;
-}
-
-bool stream_topic_parse(struct cli *c, struct stream_topic_options *out)
+bool stream_topic_parse_retention(struct cli *c, struct stream_topic_options *out)
 {
     *out = (struct stream_topic_options){.settings = SLUICE__TOPIC_SETTINGS__INIT};
     out->settings.configs = out->list;
-    bool valid = parse_retention(c, out) && parse_size(c, &out->settings) &&
-                 parse_cleanup(c, &out->settings) && parse_compaction(c, out);
-    if (sluice__topic_settings__get_packed_size(&out->settings) > 0) {
-        out->topic = &out->settings;
-    }
-    return valid;
+    return parse_retention(c, out) && parse_size(c, &out->settings);
+}
+
+void stream_topic_add_config(struct stream_topic_options *to, const struct stream_option *o,
+                             uint64_t value)
+{
+    size_t i = to->settings.n_configs++;
+    snprintf(to->values[i], sizeof to->values[i], "%" PRIu64, value);
+    sluice__tag__init(&to->configs[i]);
+    to->configs[i].key = (char *)(uintptr_t)o->config;
+    to->configs[i].value = to->values[i];
+    to->list[i] = &to->configs[i];
+    to->has_compaction_options |= o->removes_records;
 }
 
 int stream_topic_confirm(const Sluice__StreamInfo *s)

@@ -4,33 +4,25 @@
 #define SLUICE_CLI_STREAM_TOPIC_H
 
 #include "client/cli/cli.h"
+#include "proto/stream_options.h"
 
-/* clang-format off */
-/* The options that `create` and `update` share. */
-#define STREAM_TOPIC_OPTIONS \
-    {"retention-size", "SIZE|unlimited", \
-     "delete the oldest records of each partition above this size (initially unlimited)"}, \
-    {"cleanup", "delete|compact|compact,delete", \
-     "delete (initially): records expire; compact: only the newest record of each key is kept, " \
-     "without expiry; compact,delete: both"}, \
-    {"min-compaction-lag", "DURATION", "how long a record is exempt from compaction"}, \
-    {"max-compaction-lag", "DURATION", "how long a record can wait for compaction"}, \
-    {"tombstone-retention", "DURATION", "how long compaction keeps a key's null value"}
-/* clang-format on */
+#define STREAM_DURATION_MAX_MS (36500 * (uint64_t)UNITS_DAY_MS)
 
-enum { STREAM_TOPIC_CONFIGS = 3 };
 struct stream_topic_options {
     /* Set for a retention that Kinesis allows, because nodes of every version accept that. */
     uint32_t retention_hours;
     bool has_compaction_options;
     Sluice__TopicSettings *topic; /* NULL if no option needs it; points into this struct */
     Sluice__TopicSettings settings;
-    Sluice__Tag configs[STREAM_TOPIC_CONFIGS], *list[STREAM_TOPIC_CONFIGS];
-    char values[STREAM_TOPIC_CONFIGS][UNITS_TEXT_MAX];
+    Sluice__Tag configs[STREAM_OPTIONS_MAX], *list[STREAM_OPTIONS_MAX];
+    char values[STREAM_OPTIONS_MAX][UNITS_TEXT_MAX];
 };
 
-/* Parses --retention and STREAM_TOPIC_OPTIONS. Returns false after printing a usage error. */
-bool stream_topic_parse(struct cli *c, struct stream_topic_options *out);
+/* Initializes `out` from --retention and --retention-size. Returns false after printing a usage
+ * error. */
+bool stream_topic_parse_retention(struct cli *c, struct stream_topic_options *out);
+void stream_topic_add_config(struct stream_topic_options *to, const struct stream_option *o,
+                             uint64_t value);
 /* Returns CLI_DONE if a reply's stream is from a cluster with topic settings. Otherwise it prints
  * an error, because an older node ignores them. */
 int stream_topic_confirm(const Sluice__StreamInfo *s);

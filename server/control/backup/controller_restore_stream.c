@@ -16,6 +16,7 @@
 #include "proto/jobs/query_columns.h"
 #include "proto/migration.h"
 #include "proto/record_formats.h"
+#include "proto/stream_options.h"
 #include "proto/util/array.h"
 #include "server/control/backup/backup_impl.h"
 #include "server/control/placement/stream_replicas.h"
@@ -82,10 +83,6 @@ static int check_backup_stream(struct restore *x, const Sluice__BackupStream *b)
         return refuse_stream(x, SLUICE_E_NOT_SUPPORTED,
                              "the stream's columns have newer types: upgrade all nodes first");
     }
-    if (s->max_shards != 0 && x->call->c->map->level < FEATURE_LEVEL_SCALING_LIMITS) {
-        return refuse_stream(x, SLUICE_E_NOT_SUPPORTED,
-                             "the stream has a maximum number of shards: upgrade all nodes first");
-    }
     if (s->topic != NULL && x->call->c->map->level < FEATURE_LEVEL_KAFKA) {
         return refuse_stream(x, SLUICE_E_NOT_SUPPORTED,
                              "the stream has Kafka topic settings: upgrade all nodes first");
@@ -94,6 +91,11 @@ static int check_backup_stream(struct restore *x, const Sluice__BackupStream *b)
         ARRAY_HAS(s->topic->configs, s->topic->n_configs, ->key, MIGRATION_MARKER)) {
         return refuse_stream(x, SLUICE_E_NOT_SUPPORTED,
                              "the stream comes from a migration: upgrade all nodes first");
+    }
+    const struct stream_option *newer = stream_options_find_newer(s, x->call->c->map->level);
+    if (newer != NULL) {
+        err_set(x->text, "the stream has the setting --%s: upgrade all nodes first", newer->flag);
+        return refuse_stream(x, SLUICE_E_NOT_SUPPORTED, x->text);
     }
     if (s->topic != NULL && topic_settings_check(s->topic, 0, true, &x->err) != SLUICE_E_OK) {
         return SLUICE_E_INVALID;

@@ -227,13 +227,23 @@ export interface Destination {
   address: "url" | "database" | "directory";
   has_auth: boolean;
 }
+/** A number that is either a field of a stream, or one of its topic settings. */
+export interface StreamOption {
+  title: string;
+  field: string | null;
+  given: string | null;
+  config: string | null;
+  min: number;
+  max: number;
+}
 export interface Descriptors {
   kinds: { name: string; options: Option[] }[];
   destinations: Destination[];
   connection_kinds: Omit<Destination, "target" | "options">[];
   connection_options: Option[];
+  stream_options: StreamOption[];
 }
 
 let descriptors: Descriptors | undefined;
-export const loadDescriptors = async (signal: AbortSignal): Promise<Descriptors> =>
+export const loadDescriptors = async (signal?: AbortSignal): Promise<Descriptors> =>
   (descriptors ??= await call<Descriptors>("job_kinds", {}, signal));

@@ -2,6 +2,7 @@
 import { type ApiError, call } from "../api";
 import { fill, h, update } from "../dom";
 import { bytes, plural, time } from "../format";
+import { loadDescriptors } from "../jobs/model";
 import { type Page, poll } from "../live";
 import { may } from "../may";
 import type { Where } from "../pages";
@@ -12,6 +13,7 @@ import type { StreamInfo } from "../types";
 import { columnsCard } from "./stream_columns";
 import { confirmDeletion } from "./stream_delete";
 import { formatsCard } from "./stream_formats";
+import { optionForms, optionRow } from "./stream_options";
 import { topicCard } from "./stream_topic";
 
 interface Consumer {
@@ -73,9 +75,10 @@ export function settings(
       const warning = "With one replica, the loss of one disk loses records. Continue?";
       if (replicas > 1 || window.confirm(warning)) void change("stream_update", { name, replicas });
     };
-    const max = h("input", { name: "max", type: "number", min: 0, max: 10000, required: true });
-    const setMaximum = (): void =>
-      void change("stream_update", { name, set_max_shards: true, max_shards: Number(max.value) });
+    const { stream_options } = await loadDescriptors();
+    const options = await optionForms(where.session, name, stream_options, (message) => {
+      void change("stream_update", message);
+    });
     const resetPeak = (): void => {
       if (window.confirm("Forget the peak load? Shards that are no longer needed will be merged."))
         void change("stream_update", { name, reset_peak: true });
@@ -108,12 +111,8 @@ export function settings(
             h("label", {}, "Capacity mode", mode),
           ),
         ),
-      scale &&
-        card(
-          "On-demand scaling",
-          form("Set maximum", setMaximum, h("label", {}, "Open shards (0 for no maximum)", max)),
-          form("Reset peak load", resetPeak),
-        ),
+      (scale || options.length > 0) &&
+        card("More settings", ...options, scale && form("Reset peak load", resetPeak)),
       replicate &&
         card(
           "Replication",
@@ -148,7 +147,8 @@ export function settings(
   const close = poll(
     4000,
     async (signal) => {
-      const [described, listed] = await Promise.all([
+      const [{ stream_options }, described, listed] = await Promise.all([
+        loadDescriptors(signal),
         call<{ stream: StreamInfo }>("stream_describe", { name }, signal),
         call<{ consumers: Consumer[] }>("consumer_list", { stream: name }, signal).catch(
           (e: ApiError) => {
@@ -163,13 +163,8 @@ export function settings(
         ["Created", time(s.created_ms)],
         ["Retention", formatExactRetention(s)],
         ...topicSettings(s),
-        [
-          "Capacity",
-          s.on_demand
-            ? `on demand${s.warm_mibps > 0 ? `, warm throughput ${s.warm_mibps} MiB/s` : ""}`
-            : plural(s.shard_count, "shard"),
-        ],
-        ["On-demand maximum", s.max_shards > 0 ? plural(s.max_shards, "shard") : "none"],
+        ["Capacity", s.on_demand ? "on demand" : plural(s.shard_count, "shard")],
+        ...stream_options.map((o) => optionRow(s, o)),
         ["Shard limits", s.limits_off ? "off" : "same as Kinesis"],
         ["Maximum record size", bytes(s.record_max)],
         ["Replicas", formatReplicas(s)],
