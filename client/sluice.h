@@ -113,6 +113,8 @@ struct sluice_result {
     const ProtobufCMessage *reply; /* the unpacked answer (Sluice__StreamReply * ...); NULL on error */
     const void *payload;         /* bytes that came with it; NULL: none */
     size_t payload_len;
+    enum sluice_reason reason;   /* refines `code` */
+    uint64_t number;             /* its meaning depends on `reason` */
 };
 typedef void (*sluice_call_cb)(const struct sluice_result *r, void *user);
 
@@ -191,6 +193,7 @@ struct sluice_put_result {
     unsigned throttled;          /* how often a shard's throughput limit held the record's batch back */
     bool aggregated;             /* by a publisher: the sequence number is that of the aggregate */
     uint32_t sub_sequence;       /* and this is the record's place in it, from 0 */
+    enum sluice_reason reason;   /* refines `code` */
 };
 /* The record's sequence number as decimal text. */
 void sluice_put_sequence(const struct sluice_put_result *r, char text[SEQNO_TEXT_MAX]);
@@ -273,6 +276,8 @@ struct sluice_fetched {
     uint64_t tip_ms;            /* with `fresh`, and no record was there: those that come have this time or a later one. 0: not known */
     uint64_t previous_ms;       /* sluice_fetch_options.previous_ms for next_offset */
     uint64_t unstable;          /* offsets from end_offset on that a Kafka transaction holds back */
+    enum sluice_reason reason;  /* after an error: as in struct sluice_result */
+    uint64_t number;
 };
 /* The bytes are the caller's now (free()); NULL if there are none. */
 uint8_t *sluice_fetched_take(struct sluice_fetched *f);

@@ -77,7 +77,7 @@ const char *backup_key_open_root(const uint8_t parameters[BACKUP_KEY_PARAMETERS]
     const char *err = backup_key_derive(parameters, passphrase, secret);
     if (err == NULL && !crypt_box_open(&(struct crypt_pair){secret, NULL}, BACKUP_BOX_STORED,
                                        (struct crypt_bytes){box, CRYPT_KEY + CRYPT_BOX}, root)) {
-        err = "wrong passphrase";
+        err = BACKUP_WRONG_PASSPHRASE;
     }
     explicit_bzero(secret, sizeof secret);
     return err;

@@ -21,7 +21,8 @@ void backup_key_parameters(const uint8_t salt[BACKUP_KEY_SALT], uint8_t out[BACK
 /* Derives the private key. Returns NULL, or a static error message. */
 const char *backup_key_derive(const uint8_t parameters[BACKUP_KEY_PARAMETERS],
                               const char *passphrase, uint8_t secret[CRYPT_KEY]);
-/* Decrypts a root key. Returns NULL, or a static error message such as "wrong passphrase". */
+#define BACKUP_WRONG_PASSPHRASE "wrong passphrase"
+/* Decrypts a root key. Returns NULL, or a static error message such as the one above. */
 const char *backup_key_open_root(const uint8_t parameters[BACKUP_KEY_PARAMETERS],
                                  const char *passphrase, const uint8_t box[CRYPT_KEY + CRYPT_BOX],
                                  uint8_t root[CRYPT_KEY]);

@@ -101,6 +101,30 @@ enum sluice_error {
 #undef X
 };
 
+/* Reasons distinguish errors that have the same code, so that programs need not read messages. */
+#define SLUICE_REASONS(X) \
+    /* name, wire value, the code that it refines (OK: none), meaning */ \
+    X(OTHER, 1, OK, "None of the other reasons applies.") \
+    X(OBSTRUCTED, 2, EXISTS, \
+      "The resource of that name is being deleted or restored, or another resource is in the way.") \
+    X(SHARE_EXCEEDED, 3, LIMIT, "The user or account has used its share of a pool.") \
+    X(SHARD_QUOTA, 4, LIMIT, "A quota on shards is reached.") \
+    X(STORAGE_QUOTA, 5, NO_SPACE, "A quota on stored bytes is reached; the disks may have space.") \
+    X(RECORDS_LOST, 6, CORRUPT, \
+      "The object store has lost the records. The error's number is the offset after them.") \
+    X(POINT_LATE, 7, BUSY, "The change waits until the backup has the records that it removes.") \
+    X(STORE_MOVING, 8, IN_USE, "The store's copy at the new location is still being verified.") \
+    X(NODES_ONLY, 9, REFUSED, "The node accepts this request only from nodes, or does not know it.") \
+    X(FOUND_AT_RESTORE, 10, OK, "In a store's description: a restore found this damage.") \
+    X(LOSSES_UNKNOWN, 11, OK, "In a store's description: only this node knows a restore's losses.")
+
+enum sluice_reason {
+    SLUICE_REASON_NONE = 0, /* there is no error, or it did not come from a node */
+#define X(name, value, code, text) SLUICE_REASON_##name = value,
+    SLUICE_REASONS(X)
+#undef X
+};
+
 enum sluice_outcome { SLUICE_DONE, SLUICE_REJECTED, SLUICE_UNKNOWN };
 enum sluice_retry { SLUICE_RETRY_NEVER, SLUICE_RETRY_SAME, SLUICE_RETRY_ELSEWHERE, SLUICE_RETRY_SAME_UNKNOWN };
 

@@ -45,8 +45,6 @@
 #define JOB_REPORT_RETIRED (UINT32_MAX - 1)
 /* The `waits_for` of a query with source streams that have no leases yet. Its lag is unknown. */
 #define JOB_WAITS_FOR_SOURCES "new source streams are read once the update is complete"
-/* The reason of a worker that leaves functions and mappings to other workers. */
-#define JOB_FUNCTIONS_OFF "functions are disabled on this worker: its setting 'functions' is off"
 /* Functions have no leases, so a worker's report of a problem counts for this long. */
 #define JOB_FUNCTION_REPORT_MS 60000
 

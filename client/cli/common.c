@@ -179,6 +179,7 @@ struct asked {
     struct cli *cli;
     bool done;
     int code;
+    enum sluice_reason reason;
     enum sluice_outcome outcome;
     char message[256], hint[256];
     ProtobufCMessage *reply;
@@ -189,6 +190,7 @@ static void answered(const struct sluice_result *r, void *user)
     struct asked *a = user;
     a->done = true;
     a->code = r->code;
+    a->reason = r->reason;
     a->outcome = r->outcome;
     snprintf(a->message, sizeof a->message, "%s", r->message);
     snprintf(a->hint, sizeof a->hint, "%s", r->hint);
@@ -212,8 +214,7 @@ static void ask(struct cli *c, enum frame_kind kind, const ProtobufCMessage *mes
     }
     /* An older node takes a request that it does not know for one between nodes. */
     bool bare = a->message[0] == '\0' || strcmp(a->message, sluice_error_text(a->code)) == 0;
-    if ((a->code == SLUICE_E_REFUSED && strstr(a->message, "only nodes of the cluster") != NULL) ||
-        (a->code == SLUICE_E_NOT_SUPPORTED && bare)) {
+    if (a->reason == SLUICE_REASON_NODES_ONLY || (a->code == SLUICE_E_NOT_SUPPORTED && bare)) {
         a->code = SLUICE_E_NOT_SUPPORTED;
         snprintf(a->message, sizeof a->message,
                  "a node runs a version without this request: upgrade all nodes first");
@@ -245,7 +246,7 @@ static int request(struct cli *c, enum frame_kind kind, const ProtobufCMessage *
         cli_sleep(c, 200);
         ask(c, kind, message, o, &a);
     }
-    if (cli_accepts_existing(c, a.code, a.message)) {
+    if (cli_accepts_existing(c, a.code, a.reason)) {
         return CLI_EXISTS;
     }
     if (a.code != 0) {

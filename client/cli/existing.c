@@ -3,16 +3,11 @@
 
 #include "proto/util/str.h"
 
-bool cli_accepts_existing(const struct cli *c, int code, const char *message)
+bool cli_accepts_existing(const struct cli *c, int code, enum sluice_reason reason)
 {
     int expected = c->command == &cli_consumer_register ? SLUICE_E_IN_USE : SLUICE_E_EXISTS;
-    if (code != expected || !cli_has(c, "if-not-exists") || !cli_flag(c, "if-not-exists")) {
-        return false;
-    }
-    /* Only the message distinguishes the other conflicts that have this code, such as a job that is
-     * being deleted, or a second default connection. They remain failures. */
-    return message[0] == '\0' || strcmp(message, sluice_error_text(code)) == 0 ||
-           strstr(message, "already exists") != NULL || strstr(message, "already has") != NULL;
+    return code == expected && reason <= SLUICE_REASON_OTHER && cli_has(c, "if-not-exists") &&
+           cli_flag(c, "if-not-exists");
 }
 
 int cli_report_existing(const struct cli *c)

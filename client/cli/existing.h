@@ -14,7 +14,7 @@
 enum { CLI_EXISTS = -1 };
 
 /* Returns true if --if-not-exists is given, and this error means that the object exists. */
-bool cli_accepts_existing(const struct cli *c, int code, const char *message);
+bool cli_accepts_existing(const struct cli *c, int code, enum sluice_reason reason);
 /* Prints that the command's object already exists. Returns CLI_DONE. */
 int cli_report_existing(const struct cli *c);
 

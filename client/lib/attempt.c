@@ -26,6 +26,7 @@ static void attempt_done(struct request *r, const struct answer *reply)
                                                r->written ? reply->code : SLUICE_E_NO_CONNECTION,
                                            .unknown = reply->maybe,
                                            .error = reply->message,
+                                           .reason = reply->reason,
                                            .leader_node = reply->leader_node,
                                            .retry_after_ms = reply->retry_after_ms};
     if (result.code == 0) {

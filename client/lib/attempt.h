@@ -12,6 +12,7 @@ struct client_attempt_result {
     int code;
     bool unknown; /* the attempt failed, but the request may take effect */
     const char *error;
+    enum sluice_reason reason;
     uint32_t leader_node, retry_after_ms;
     struct frame reply; /* on success; the callback takes ownership of its payload */
 };

@@ -7,6 +7,7 @@
 #include <stdlib.h>
 
 #include "client/lib/client_impl.h"
+#include "proto/error_reason.h"
 
 enum { WAIT_MIN_MS = 5, WAIT_BASE_MS = 20, WAIT_CAP_MS = 250, LEADERLESS_MS = 4000 };
 
@@ -32,6 +33,8 @@ struct call {
     uint64_t timeout_ms, deadline_ns; /* by client_now_ns() */
     uint64_t due_ns;           /* when the timer was to run */
     int last_code;
+    enum sluice_reason reason; /* of the last error reply, with its number */
+    uint64_t number;
     char last_text[600]; /* DuckDB quotes the line that has a mistake */
     struct env_timer timer;
     sluice_call_cb cb;
@@ -97,7 +100,8 @@ static void call_fail(struct call *k, int code, const char *message, const char 
     char hint_text[256] = "";
     strncpy(hint_text, hint, sizeof hint_text - 1);
     call_finish(k, &(struct sluice_result){.code = code, .outcome = unknown ? SLUICE_UNKNOWN : SLUICE_REJECTED, .message = text,
-                                           .hint = hint_text, .attempts = k->attempts});
+                                           .hint = hint_text, .attempts = k->attempts,
+                                           .reason = error_reason_for(code, k->reason), .number = k->number});
 }
 
 void calls_drop(struct sluice_client *c)
@@ -141,6 +145,8 @@ static void call_answered(struct request *r, const struct answer *a)
         return;
     }
     k->maybe = k->maybe || a->maybe;
+    k->reason = a->reason;
+    k->number = a->number;
     enum sluice_retry retry = sluice_error_retry(a->code);
     k->doubted = a->code == SLUICE_E_NOT_FOUND && k->stream != NULL;
     /* A migration reports the lack of space, and continues with its other streams. */

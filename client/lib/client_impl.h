@@ -32,6 +32,8 @@ struct answer {
     struct frame *frame;
     struct frame_reader *reader; /* to take the payload from */
     bool over_quota;             /* Error.over_quota */
+    enum sluice_reason reason;
+    uint64_t number;
 };
 typedef void (*request_done)(struct request *r, const struct answer *a);
 

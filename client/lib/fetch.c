@@ -6,6 +6,7 @@
 
 #include "client/lib/client_impl.h"
 #include "client/lib/zone.h"
+#include "proto/error_reason.h"
 
 enum {
     DAMAGE_MAX = 8,    /* damaged answers in a row, over all replicas */
@@ -31,6 +32,8 @@ struct sluice_fetch {
     uint64_t timeout_ms, deadline_ns; /* by client_now_ns(); 0: not begun */
     uint64_t due_ns; /* when the timer was to run */
     int last_code;
+    enum sluice_reason reason; /* of the last error reply, with its number */
+    uint64_t number;
     char last_text[200];
     struct env_timer timer;
     void (*cb)(struct sluice_fetched *f, void *user);
@@ -120,7 +123,8 @@ static void fetch_fail(struct sluice_fetch *f, int code, const char *message, ui
 {
     char text[256];
     snprintf(text, sizeof text, "%s", message);
-    fetch_end(f, &(struct sluice_fetched){.code = code, .message = text, .retry_after_ms = retry_after_ms});
+    fetch_end(f, &(struct sluice_fetched){.code = code, .message = text, .retry_after_ms = retry_after_ms,
+                                          .reason = error_reason_for(code, f->reason), .number = f->number});
 }
 
 void fetches_drop(struct sluice_client *c)
@@ -268,6 +272,8 @@ static void fetch_take(struct sluice_fetch *f, const struct answer *a)
 static void fetch_answered(struct request *q, const struct answer *a)
 {
     struct sluice_fetch *f = container_of(q, struct sluice_fetch, request);
+    f->reason = a->reason;
+    f->number = a->number;
     if (f->mode == SLUICE__READ_MODE__CHARGE) {
         sluice_fetch_cancel(f); /* a retry could count the bytes twice */
     } else if (a->code == 0) {

@@ -13,6 +13,7 @@
 
 #include "client/lib/client_impl.h"
 #include "client/lib/limit_warning.h"
+#include "proto/error_reason.h"
 
 enum { TICK_MS = 100, PING_AFTER_MS = 400, PING_UNANSWERED_MS = 1000, QUIET_MS = 650, BACKOFF_MIN_MS = 5, BACKOFF_BASE_MS = 25, BACKOFF_CAP_MS = 1000, SILENT_REST_MS = 500, SLOTS_MAX = 1 << 16 };
 enum { SLOWEST_NS_PER_BYTE = 16000 }; /* 62 KB/s: an answer may stand behind what is being pushed, and without credit from us that ends */
@@ -400,6 +401,7 @@ static void deliver(struct wire *w, struct request *r, struct frame *f)
             a.leader_address = e->leader_address;
             a.retry_after_ms = e->retry_after_ms;
             a.over_quota = e->over_quota;
+            a.reason = error_get_reason(e, &a.number);
         }
         a.frame = NULL;
     } else if (!answers(r, f->kind)) {

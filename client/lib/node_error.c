@@ -54,7 +54,7 @@ struct trouble trouble_not_in_time(const struct env_conn *conn, enum node_state 
 struct trouble trouble_broken(const struct env_conn *conn, enum node_state state,
                               struct trouble otherwise)
 {
-    static const char refuses[] = "the other side refuses: ";
+    static const char refuses[] = TLS_ERROR_ALERT;
     const char *tls = tls_conn_error(conn);
     if (tls[0] == '\0') {
         /* A node without TLS would have sent a reason before closing, so this one probably requires
@@ -71,9 +71,8 @@ struct trouble trouble_broken(const struct env_conn *conn, enum node_state state
                  tls + sizeof refuses - 1);
     } else {
         snprintf(t.text, sizeof t.text, "TLS: %s%s", tls,
-                 strstr(tls, "does not speak TLS") != NULL
-                     ? " (unset SLUICE_CA to connect without TLS)"
-                     : "");
+                 strcmp(tls, TLS_ERROR_PLAINTEXT) == 0 ? " (unset SLUICE_CA to connect without TLS)"
+                                                       : "");
     }
     return t;
 }

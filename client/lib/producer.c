@@ -221,7 +221,8 @@ void producer_complete(struct queue *q, struct out_batch *b, int code, enum slui
     struct sluice_producer *p = q->p;
     struct sluice_put_result r = {.code = code, .outcome = outcome, .message = message, .shard = q->shard, .offset = b->first_offset,
                                   .time_ms = b->time_ms, .shard_created_s = b->shard_created_s, .attempts = b->attempts,
-                                  .duplicate = b->duplicate, .producer_user = p->options.user, .throttled = b->throttled};
+                                  .duplicate = b->duplicate, .producer_user = p->options.user, .throttled = b->throttled,
+                                  .reason = code == p->limit_code ? p->limit_reason : SLUICE_REASON_NONE};
     p->buffered -= b->cost;
     p->outstanding--;
     flush_count(p, b->flush_gen); /* before the callbacks: a flush that one of them begins does not count this batch */

@@ -158,6 +158,7 @@ struct sluice_producer {
     char error_text[SLUICE_MESSAGE_MAX]; /* of `error`; without one, why the last put was refused */
     struct sluice_producer_stats stats;
     int limit_code; /* of the last THROTTLED or NO_SPACE reply */
+    enum sluice_reason limit_reason;
     char limit_text[SLUICE_MESSAGE_MAX];
     bool limit_is_quota;
     uint64_t next_warning_ns;

@@ -128,6 +128,7 @@ void queue_note_limit(struct queue *q, const struct answer *a)
     }
     p->limit_code = a->code;
     p->limit_is_quota = a->over_quota;
+    p->limit_reason = a->reason;
     snprintf(p->limit_text, sizeof p->limit_text, "%s", a->message);
     /* Without a timeout, no result would ever report the reason. */
     if (a->code == SLUICE_E_NO_SPACE && p->options.delivery_timeout_ms == UINT64_MAX &&

@@ -17,8 +17,6 @@ static inline struct tenant tenant_of_caller(const struct caller *caller)
 
 /* Holds what an account has without a known creator. No user has this name. */
 #define TENANT_OF_ACCOUNT "(account)"
-/* Distinguishes the LIMIT error of a share of the controller's state from that of one resource. */
-#define TENANT_SHARE_EXCEEDED "would exceed their share of the pool"
 
 /* `creator` is "" if it is unknown. */
 static inline struct tenant tenant_of_creator(const char *account, const char *creator)

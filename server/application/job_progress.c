@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "proto/base.h"
+#include "proto/error_reason.h"
 #include "proto/job_items.h"
 #include "proto/message.h"
 #include "server/application/job_rules.h"
@@ -209,7 +210,7 @@ static void add_lease(struct job_progress *p, const struct application_lease *l,
  * continue. A later checkpoint of a live worker shows that the report is obsolete. */
 static bool whole_job_is_stuck(const struct job_progress *p)
 {
-    if (p->whole != NULL && strcmp(p->whole->reason, JOB_FUNCTIONS_OFF) == 0) {
+    if (p->whole != NULL && error_is_functions_off(p->whole)) {
         return p->in->kind == SLUICE__JOB_KIND__MAPPING && p->status->workers == 0;
     }
     return p->whole != NULL && p->whole->state == SLUICE__JOB_STATE__STATE__STUCK &&

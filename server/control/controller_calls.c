@@ -3,6 +3,7 @@
  * The normal course of a write on another node: NEW -> (normalized: request id, account) -> FORWARDED -> the leader: NEW -> CONFIRMING -> PROPOSED -> WAIT_ACTIVE -> answer in
  * FORWARD_REPLY -> answer. Retries: no leader known, connection lost, leader not heard any more (links.h), leadership lost, outcome unknown: every write carries a
  * request id, so asking again is safe, until the deadline. The leader itself never retries what was forwarded: it answers at once why not, and the node that has the client tries again. */
+#include "proto/error_reason.h"
 #include "raft/group_stall.h"
 #include "server/access/delegation.h"
 #include "server/audit/audit.h"
@@ -19,7 +20,6 @@
 #include "server/control/streams/streams.h"
 #include "server/lane/stall.h"
 #include "server/tiering/control/store_control.h"
-#include "server/tiering/store/point_request.h"
 #include "proto/unpack.h"
 #include "proto/util/err.h"
 #include "server/state/accounts/quota_state.h"
@@ -85,6 +85,12 @@ void call_answer(struct call *call, uint8_t kind, const void *protobuf_message)
 /* Says nothing about what an earlier attempt did. */
 static bool about_this_attempt(int code) { return sluice_error_retry(code) == SLUICE_RETRY_SAME || sluice_error_retry(code) == SLUICE_RETRY_ELSEWHERE || code == SLUICE_E_DENIED; }
 
+int call_set_reason(struct call *call, enum sluice_reason reason)
+{
+    call->error_reason = reason;
+    return error_reason_code(reason);
+}
+
 void call_error(struct call *call, int code, const char *why)
 {
     if (call->maybe && about_this_attempt(code)) {
@@ -95,6 +101,7 @@ void call_error(struct call *call, int code, const char *why)
     Sluice__Error e = SLUICE__ERROR__INIT;
     e.code = (uint32_t)code;
     e.message = (char *)(why != NULL ? why : sluice_error_text(code));
+    e.reason = error_reason_code(call->error_reason) == code ? call->error_reason : SLUICE_REASON_OTHER;
     uint32_t leader = controller_leader_node(call->c);
     char address[ADDRESS_TEXT_MAX] = "";
     if ((code == SLUICE_E_NOT_LEADER || code == SLUICE_E_NO_CONTROLLER) && leader != 0 && call->c->map != NULL) {
@@ -289,7 +296,7 @@ static void on_forward(void *arg, int code, uint8_t kind, const void *message, s
     if (reply != NULL && reply->kind == FRAME_ERROR) {
         Sluice__Error *e = sluice__error__unpack(unpack_memory(), reply->message.len, reply->message.data);
         code = e != NULL && e->code != 0 ? (int)e->code : SLUICE_E_INTERNAL;
-        awaits_store = awaits_store || (e != NULL && strcmp(e->message, POINT_IS_LATE) == 0);
+        awaits_store = awaits_store || error_get_reason(e, NULL) == SLUICE_REASON_POINT_LATE;
         sluice__error__free_unpacked(e, NULL);
     }
     bool again = code == SLUICE_E_NOT_LEADER || code == SLUICE_E_NO_CONNECTION || code == SLUICE_E_TIMEOUT || code == SLUICE_E_UNKNOWN_OUTCOME

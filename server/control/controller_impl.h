@@ -179,6 +179,7 @@ struct call {
     uint8_t stream_id[16];
     int last_code;                 /* why it is retried */
     char reason[ERR_MAX];          /* what is wrong with it, if no static text says that */
+    enum sluice_reason error_reason; /* call_set_reason() */
     struct caller caller;          /* whose request it is */
     uint32_t passed_on_by;         /* the node that forwarded it; 0: it came here */
     struct rights_asked asked;     /* what it is called; empty for reads about which nobody is asked */
@@ -319,6 +320,8 @@ void calls_map_changed(struct controller *c);
 void calls_close(struct controller *c);
 void call_answer(struct call *call, uint8_t kind, const void *protobuf_message);
 void call_error(struct call *call, int code, const char *why);
+/* Returns the code that the reason refines. call_error() sends the reason with that code. */
+int call_set_reason(struct call *call, enum sluice_reason reason);
 void call_retry(struct call *call, int code);
 /* On the leader: until the next entry is applied, or its time is over. */
 void call_wait(struct call *call);

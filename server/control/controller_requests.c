@@ -152,7 +152,8 @@ static void lead_create(struct call *call)
     }
     if (store_guard_holds_name(c, m->account, m->name)) {
         sluice__stream_create__free_unpacked(m, NULL);
-        call_error(call, SLUICE_E_EXISTS, "a stream of this name is being restored");
+        call_error(call, call_set_reason(call, SLUICE_REASON_OBSTRUCTED),
+                   "a stream of this name is being restored");
         return;
     }
     if (m->by_partition && store_guard_refuses_creation(call)) {

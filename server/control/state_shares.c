@@ -111,7 +111,7 @@ static const char *count_refusal(struct fair_pool *pool, const struct state_dema
 {
     bool of_account = strcmp(d->user, TENANT_OF_ACCOUNT) == 0;
     pool->refusals++;
-    err_set(err, "%s %s " TENANT_SHARE_EXCEEDED " %s: delete what is no longer needed",
+    err_set(err, "%s %s would exceed their share of the pool %s: delete what is no longer needed",
             of_account ? "account" : "user", of_account ? d->account : d->user, pool->name);
     return err;
 }
@@ -151,7 +151,8 @@ bool state_shares_admit_call(struct call *call, struct controller_entry *e)
         controller_machine_known_request(c->machine, e->request_id, &repeated)) {
         return true;
     }
-    call_error(call, SLUICE_E_LIMIT, count_refusal(pool, &d, call->reason));
+    call_error(call, call_set_reason(call, SLUICE_REASON_SHARE_EXCEEDED),
+               count_refusal(pool, &d, call->reason));
     return false;
 }
 

@@ -1,4 +1,5 @@
 /* Sends a request that nodes accept only on a peer's connection, which belongs to lane 0. */
+#include "proto/error_reason.h"
 #include "proto/unpack.h"
 #include "proto/util/cursor.h"
 #include "server/control/controller.h"
@@ -26,6 +27,7 @@ static void finish_attempt(struct lane *home, void *arg)
                            : NULL;
     if (e != NULL) {
         result.error = e->message;
+        result.reason = error_get_reason(e, NULL);
         result.leader_node = e->leader_node;
         result.retry_after_ms = e->retry_after_ms;
     }

@@ -2,6 +2,7 @@
  * owner, by a local request or peer attempt that has not returned, and by its queued task. It is
  * freed when none of them is left. */
 #include "client/lib/attempt.h"
+#include "proto/error_reason.h"
 #include "proto/unpack.h"
 #include "proto/util/backoff.h"
 #include "server/front/front_impl.h"
@@ -108,6 +109,7 @@ static void read_local_reply(struct front_shard_call *call, const struct request
     Sluice__Error *e = sluice__error__unpack(unpack_memory(), len, message);
     sluice_assert(e != NULL);
     set_error(call, r->code, sluice_error_outcome(r->code) == SLUICE_UNKNOWN, e->message);
+    call->result.reason = error_get_reason(e, NULL);
     call->result.leader_node = e->leader_node;
     call->result.retry_after_ms = e->retry_after_ms;
     sluice__error__free_unpacked(e, NULL);
@@ -169,6 +171,7 @@ static void remote_replied(const struct client_attempt_result *r, void *user)
     call->remote = NULL;
     if (r->code != 0) {
         set_error(call, r->code, r->unknown, r->error);
+        call->result.reason = r->reason;
         call->result.leader_node = r->leader_node;
         call->result.retry_after_ms = r->retry_after_ms;
     } else {

@@ -114,6 +114,7 @@ struct kafka_control_result {
     int code;                      /* 0 or SLUICE_E_*; SLUICE_E_TIMEOUT for any unknown outcome */
     const char *message;           /* describes the error; never NULL */
     const ProtobufCMessage *reply; /* NULL on error */
+    enum sluice_reason reason;
 };
 typedef void (*kafka_control_done)(struct kafka_call *call, const struct kafka_control_result *r,
                                    void *arg);

@@ -1,5 +1,6 @@
 /* Requests to the controller on behalf of a call's caller. All attempts carry the same request id,
  * so a change takes effect at most once. */
+#include "proto/error_reason.h"
 #include "proto/message.h"
 #include "proto/unpack.h"
 #include "server/control/controller.h"
@@ -56,14 +57,16 @@ static void free_control(struct kafka_control *c)
     free(c);
 }
 
-static void complete(struct kafka_control *c, int code, const char *message)
+static void complete(struct kafka_control *c, int code, const Sluice__Error *error)
 {
     if (code != 0 && c->unknown) {
         code = SLUICE_E_TIMEOUT;
-        message = "";
+        error = NULL;
     }
+    const char *message = error != NULL ? error->message : "";
     const struct kafka_control_result result = {
-        code, message[0] != '\0' ? message : sluice_error_text(code), c->reply};
+        code, message[0] != '\0' ? message : sluice_error_text(code), c->reply,
+        error_get_reason(error, NULL)};
     LIST_REMOVE(c, link);
     c->done(c->call, &result, c->arg);
     free_control(c);
@@ -78,7 +81,7 @@ static void wait_for_map(struct kafka_control *c)
                       access_version(l->access) >= l->map->access->version;
     if (version == NULL || (l->map->version >= *version && has_access) || c->call->canceled ||
         env_now_ms(l->env) >= c->deadline_ms) {
-        complete(c, 0, "");
+        complete(c, 0, NULL);
     } else {
         env_timer_start_ms(&c->timer, MAP_POLL_MS);
     }
@@ -93,7 +96,7 @@ static void handle_error(struct kafka_control *c, const Sluice__Error *error)
         code != SLUICE_E_SHUTTING_DOWN && env_now_ms(c->call->lane->env) < c->deadline_ms) {
         env_timer_start_ms(&c->timer, RETRY_DELAY_MS);
     } else {
-        complete(c, code, error != NULL ? error->message : "");
+        complete(c, code, error);
     }
 }
 
@@ -137,7 +140,9 @@ static void on_timer(struct env_timer *timer)
     if (c->reply != NULL) {
         wait_for_map(c);
     } else if (c->call->canceled) {
-        complete(c, SLUICE_E_SHUTTING_DOWN, "the connection has closed");
+        Sluice__Error closed = SLUICE__ERROR__INIT;
+        closed.message = (char *)"the connection has closed";
+        complete(c, SLUICE_E_SHUTTING_DOWN, &closed);
     } else {
         send_attempt(c);
     }

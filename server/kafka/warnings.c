@@ -3,7 +3,6 @@
 
 #include "server/access/tenant.h"
 #include "server/kafka/connection.h"
-#include "server/state/accounts/stream_quota.h"
 
 enum { PERIOD_MS = 60000 };
 enum warning_kind { STREAM_THROTTLED, USER_THROTTLED, QUOTA_REACHED };
@@ -51,19 +50,17 @@ void kafka_warn_user_throttled(struct kafka_connection *c)
     }
 }
 
-void kafka_warn_if_quota(struct kafka_connection *c, const char *topic, const char *reason)
+void kafka_warn_if_quota(struct kafka_connection *c, const char *topic, enum sluice_reason reason,
+                         const char *message)
 {
-    if (reason == NULL) {
-        return;
-    }
-    const bool of_storage = strstr(reason, STORAGE_QUOTA_ERROR) != NULL;
-    if ((of_storage || strstr(reason, SHARD_QUOTA_ERROR) != NULL) &&
+    const bool of_storage = reason == SLUICE_REASON_STORAGE_QUOTA;
+    if ((of_storage || reason == SLUICE_REASON_SHARD_QUOTA) &&
         claim_warning(c, QUOTA_REACHED, topic)) {
         char quoted[ERR_MAX];
         log_warn(&c->front->lane->log, "Kafka clients are refused by a quota",
                  "stream=%s account=%s peer=%s reason=\"%s\" remedy=\"raise the quota with 'sluice "
                  "quota set %s'\"",
-                 topic, c->account, c->peer, log_quoted(quoted, sizeof quoted, reason),
+                 topic, c->account, c->peer, log_quoted(quoted, sizeof quoted, message),
                  of_storage ? "--stored-bytes" : "--shards");
     }
 }

@@ -3,6 +3,8 @@
 #ifndef SLUICE_KAFKA_WARNINGS_H
 #define SLUICE_KAFKA_WARNINGS_H
 
+#include "proto/error.h"
+
 struct kafka_connection;
 struct map_stream;
 
@@ -11,7 +13,8 @@ void kafka_warn_stream_throttled(struct kafka_connection *c, const struct map_st
 /* Warns of lasting throttling by a quota of the connection's user or account. */
 void kafka_warn_user_throttled(struct kafka_connection *c);
 /* Warns that a topic cannot be written to or created, if `reason` is a quota on shards or on stored
- * bytes. Does nothing for any other reason, or for NULL. */
-void kafka_warn_if_quota(struct kafka_connection *c, const char *topic, const char *reason);
+ * bytes. Does nothing for any other reason. */
+void kafka_warn_if_quota(struct kafka_connection *c, const char *topic, enum sluice_reason reason,
+                         const char *message);
 
 #endif

@@ -6,6 +6,7 @@
 #include <stdbool.h>
 #include <sys/uio.h>
 
+#include "proto/error.h"
 #include "proto/frame.h"
 
 struct front_shard_call;
@@ -43,7 +44,8 @@ struct front_shard_result {
     struct front_shard_call *call;
     int code;     /* 0 or a SLUICE_E_ code; NO_CONNECTION if the request was never sent */
     bool unknown; /* the call failed, but the request may have taken effect or may still do so */
-    const char *error;             /* the error message; "" on success */
+    const char *error; /* the error message; "" on success */
+    enum sluice_reason reason;
     uint32_t node;                 /* the node that was tried last; 0 if there was none */
     uint32_t leader_node;          /* that node's hint; 0 if it gave none */
     uint32_t retry_after_ms;       /* with THROTTLED, BUSY and NOT_READY */

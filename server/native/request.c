@@ -124,7 +124,8 @@ void request_dispatch(struct connection *c, struct frame *f)
     }
     bool peers_only = f->kind >= FRAME_LINK && !request_of_clients(f->kind);
     if (peers_only && !r->from_peer) {
-        request_error(r, SLUICE_E_REFUSED, "only nodes of the cluster may send this request", 0, 0);
+        request_refuse(r, SLUICE_REASON_NODES_ONLY, 0,
+                       "only nodes of the cluster may send this request", 0, 0);
         return;
     }
     if (c->caller.ticket_until_ms != 0 && !ticket_allows(f->kind)) {

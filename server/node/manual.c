@@ -88,23 +88,28 @@ static void print_errors(void)
     }
 }
 
+static void print_reasons(void)
+{
+    puts("| Reason | Number | Error | Meaning |\n|---|---|---|---|");
+#define X(name, value, code, text) \
+    printf("| `" #name "` | %d | %s | %s |\n", value, \
+           SLUICE_E_##code == SLUICE_E_OK ? "" : "`" #code "`", text);
+    SLUICE_REASONS(X)
+#undef X
+}
+
 int manual_print(const char *table)
 {
     static const struct {
         const char *name;
         void (*print)(void);
     } tables[] = {
-        {"settings", settings_manual},
-        {"metrics", metrics_manual},
-        {"alerts", metrics_manual_alerts},
-        {"errors", print_errors},
-        {"exits", print_exits},
-        {"requests", requests_manual},
-        {"jobs", requests_manual_jobs},
-        {"aws", services_manual},
-        {"pools", pools_manual},
-        {"actions", action_scope_manual},
-        {"audit-log", audit_manual},
+        {"settings", settings_manual},     {"metrics", metrics_manual},
+        {"alerts", metrics_manual_alerts}, {"errors", print_errors},
+        {"reasons", print_reasons},        {"exits", print_exits},
+        {"requests", requests_manual},     {"jobs", requests_manual_jobs},
+        {"aws", services_manual},          {"pools", pools_manual},
+        {"actions", action_scope_manual},  {"audit-log", audit_manual},
     };
     for (size_t i = 0; i < ARRAY_LEN(tables); i++) {
         if (strcmp(tables[i].name, table) == 0) {

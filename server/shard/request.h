@@ -193,6 +193,9 @@ void request_answer_body(struct request *r, uint8_t kind, const void *protobuf_m
 void request_answer_frame(struct request *r, int code, void *frame, size_t len); /* an encoded frame, taken over */
 /* why: NULL for the code's own text. leader_node: 0 unknown. */
 void request_error(struct request *r, int code, const char *why, uint32_t leader_node, uint32_t retry_after_ms);
+/* Like request_error(), with the code that the reason refines. */
+void request_refuse(struct request *r, enum sluice_reason reason, uint64_t number, const char *err,
+                    uint32_t leader_node, uint32_t retry_after_ms);
 /* Replies THROTTLED with Error.over_quota. */
 void request_throttle_user(struct request *r, const char *reason, uint32_t delay_ms);
 void request_drop(struct request *r); /* ends it without an answer: for those that nobody wants any more */

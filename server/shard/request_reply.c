@@ -1,5 +1,6 @@
 /* Encodes the reply to a request, and returns it to the lane of its sender (request.h). */
 #include "proto/base.h"
+#include "proto/error_reason.h"
 #include "server/lane/upcalls.h"
 #include "server/shard/request.h"
 
@@ -54,19 +55,19 @@ void request_drop(struct request *r)
     return_reply(r);
 }
 
+/* `e` has the fields that only some errors need. */
 static void send_error(struct request *r, int code, const char *err, uint32_t leader_node,
-                       uint32_t retry_after_ms, bool over_quota)
+                       uint32_t retry_after_ms, Sluice__Error e)
 {
     sluice_assert(code > 0);
     char address[ADDRESS_TEXT_MAX];
     lane_node_address(r->at, leader_node, address);
-    Sluice__Error e = SLUICE__ERROR__INIT;
     e.code = (uint32_t)code;
     e.message = (char *)(uintptr_t)(err != NULL ? err : sluice_error_text(code));
     e.leader_node = leader_node;
     e.leader_address = address;
     e.retry_after_ms = retry_after_ms;
-    e.over_quota = over_quota;
+    e.reason = e.reason != 0 ? e.reason : SLUICE_REASON_OTHER;
     e.hint = (char *)(uintptr_t)sluice_error_advice(code);
     r->code = code;
     r->body_len = 0;
@@ -77,10 +78,21 @@ static void send_error(struct request *r, int code, const char *err, uint32_t le
 void request_error(struct request *r, int code, const char *err, uint32_t leader_node,
                    uint32_t retry_after_ms)
 {
-    send_error(r, code, err, leader_node, retry_after_ms, false);
+    send_error(r, code, err, leader_node, retry_after_ms, (Sluice__Error)SLUICE__ERROR__INIT);
+}
+
+void request_refuse(struct request *r, enum sluice_reason reason, uint64_t number, const char *err,
+                    uint32_t leader_node, uint32_t retry_after_ms)
+{
+    Sluice__Error e = SLUICE__ERROR__INIT;
+    e.reason = reason;
+    e.number = number;
+    send_error(r, error_reason_code(reason), err, leader_node, retry_after_ms, e);
 }
 
 void request_throttle_user(struct request *r, const char *reason, uint32_t delay_ms)
 {
-    send_error(r, SLUICE_E_THROTTLED, reason, 0, delay_ms, true);
+    Sluice__Error e = SLUICE__ERROR__INIT;
+    e.over_quota = true;
+    send_error(r, SLUICE_E_THROTTLED, reason, 0, delay_ms, e);
 }

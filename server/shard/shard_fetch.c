@@ -155,7 +155,12 @@ static void fail(struct shard *s, struct request *r, int code, const char *why, 
     stop_waiting(s, r);
     end_timer(r);
     shard_batches_end(&r->u.fetch.batches);
-    request_error(r, code, why, node, code == SLUICE_E_BUSY ? 1000 : 0);
+    uint64_t lost_end = code == SLUICE_E_CORRUPT ? tier_lost_end(s, why) : 0;
+    if (lost_end != 0) {
+        request_refuse(r, SLUICE_REASON_RECORDS_LOST, lost_end, why, node, 0);
+    } else {
+        request_error(r, code, why, node, code == SLUICE_E_BUSY ? 1000 : 0);
+    }
 }
 
 static void fail_expired(struct shard *s, struct request *r, uint64_t horizon)

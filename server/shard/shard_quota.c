@@ -91,10 +91,9 @@ bool shard_quota_refuses_storage(struct shard *s, struct request *r)
     }
     bool of_user = (stream->excess & EXCESS_OF_USER) != 0;
     char err[ERR_MAX];
-    err_set(err,
-            STORAGE_QUOTA_ERROR " of %s %s is reached: trim or delete streams, or have it raised",
+    err_set(err, "the storage quota of %s %s is reached: trim or delete streams, or have it raised",
             of_user ? "user" : "account", of_user ? stream->creator : stream->account);
     s->lane->metrics.put_over_quota_total++;
-    request_error(r, SLUICE_E_NO_SPACE, err, 0, 1000);
+    request_refuse(r, SLUICE_REASON_STORAGE_QUOTA, 0, err, 0, 1000);
     return true;
 }

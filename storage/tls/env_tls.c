@@ -1,4 +1,5 @@
 /* TLS through OpenSSL: connections (see env_tls.h; their certificates: env_tls_context.c). The BIO under one reads from the bytes last given, without a copy, and appends to the output. */
+#include "storage/tls/env_tls_conn.h"
 #include "storage/tls/env_tls_impl.h"
 
 #include <openssl/err.h>
@@ -241,9 +242,9 @@ static int broken(struct tls *t)
     int reason = ERR_GET_LIB(code) == ERR_LIB_SSL ? ERR_GET_REASON(code) : 0;
     const char *text = code != 0 ? ERR_reason_error_string(code) : NULL;
     if (reason > SSL_AD_REASON_OFFSET) {
-        snprintf(t->error, sizeof t->error, "the other side refuses: %s", SSL_alert_desc_string_long(reason - SSL_AD_REASON_OFFSET));
+        snprintf(t->error, sizeof t->error, TLS_ERROR_ALERT "%s", SSL_alert_desc_string_long(reason - SSL_AD_REASON_OFFSET));
     } else if (reason == SSL_R_WRONG_VERSION_NUMBER || reason == SSL_R_HTTP_REQUEST) {
-        snprintf(t->error, sizeof t->error, "the other side does not speak TLS");
+        snprintf(t->error, sizeof t->error, TLS_ERROR_PLAINTEXT);
     } else if (t->error[0] == '\0') { /* else verify() told it */
         snprintf(t->error, sizeof t->error, "%s", text != NULL ? text : "broken");
     }

@@ -28,6 +28,8 @@ const struct tls_peer *tls_conn_peer(const struct env_conn *c);
 bool tls_conn_secure(const struct env_conn *c);
 /* 32 bytes that the two ends of this very connection know and nobody else (RFC 9266, tls-exporter). Without TLS: false, and zeros. */
 bool tls_conn_binding(const struct env_conn *c, uint8_t out[32]);
+#define TLS_ERROR_ALERT "the other side refuses: " /* followed by OpenSSL's name of the alert */
+#define TLS_ERROR_PLAINTEXT "the other side does not speak TLS"
 const char *tls_conn_error(const struct env_conn *c); /* why it broke; "" if it did not, or not by TLS. Valid until `closed` */
 
 #endif

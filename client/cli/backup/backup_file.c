@@ -4,6 +4,7 @@
 #include <openssl/evp.h>
 #include <stdlib.h>
 
+#include "proto/backup_key.h"
 #include "proto/base.h"
 
 enum {
@@ -111,7 +112,7 @@ const char *backup_decrypt(const uint8_t *file, size_t n, const char *passphrase
                     *content)) {
         free(*content);
         explicit_bzero(keys, sizeof *keys);
-        return "wrong passphrase";
+        return BACKUP_WRONG_PASSPHRASE;
     }
     return NULL;
 }

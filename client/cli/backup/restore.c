@@ -64,7 +64,7 @@ static bool open_backup(struct restore_context *r)
         return false;
     }
     const char *err = backup_decrypt(file, n, passphrase, &r->head, &r->keys, &content, &len);
-    if (err != NULL && passphrase[0] == '\0' && strcmp(err, "wrong passphrase") == 0) {
+    if (err != NULL && passphrase[0] == '\0' && strcmp(err, BACKUP_WRONG_PASSPHRASE) == 0) {
         err = "no passphrase was given: use --passphrase-file, set SLUICE_SECRET, or enter it at a "
               "terminal";
     }

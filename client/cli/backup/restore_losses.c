@@ -4,7 +4,7 @@
 #include <inttypes.h>
 
 #include "client/cli/backup/store_damage.h"
-#include "proto/restore_report.h"
+#include "proto/error_reason.h"
 
 enum { DESCRIBE_ATTEMPTS = 5, DESCRIBE_PAUSE_MS = 1000 };
 
@@ -25,7 +25,7 @@ static void add_damage(struct restore_losses *l, Sluice__StoreDamage *d)
 static const Sluice__StoreNode *find_missing_node(const Sluice__StoreReply *r)
 {
     for (size_t i = 0; i < r->n_nodes; i++) {
-        if (strstr(r->nodes[i]->error, RESTORE_LOSSES_UNKNOWN) != NULL) {
+        if (error_get_node_reason(r->nodes[i]) == SLUICE_REASON_LOSSES_UNKNOWN) {
             return r->nodes[i];
         }
     }
@@ -67,7 +67,7 @@ int restore_losses_collect(struct restore_losses *l, struct cli *c,
         const Sluice__StoreNode *node = l->description->nodes[i];
         for (size_t k = 0; k < node->n_damage; k++) {
             Sluice__StoreDamage *d = node->damage[k];
-            if (strstr(d->problem, RESTORE_FOUND_DAMAGE) != NULL ||
+            if (error_get_damage_reason(d) == SLUICE_REASON_FOUND_AT_RESTORE ||
                 (d->stream[0] == '\0' && d->object[0] == '\0')) { /* the list is cut short */
                 add_damage(l, d);
             }

@@ -7,6 +7,7 @@
 #include "client/cli/request_busy.h"
 #include "client/cli/streams/stream_removal.h"
 #include "client/common/moment.h"
+#include "proto/error_reason.h"
 #include "proto/util/calendar.h"
 #include "proto/util/err.h"
 
@@ -222,7 +223,7 @@ void restore_point_print(const Sluice__StoreRestoreReply *r)
     printf("restore point: %s%s%s%s%s\n", calendar_format_iso_ms(time, p->time_ms),
            p->reason[0] != '\0' ? " (" : "", p->reason, p->reason[0] != '\0' ? ")" : "",
            p->complete ? "" : "; it is incomplete, so see AS OF for each shard");
-    if (next != NULL && strncmp(next->reason, "before", strlen("before")) == 0) {
+    if (next != NULL && error_point_precedes_change(next)) {
         printf("next point: %s (%s); to undo only that change, give its time\n",
                calendar_format_iso_ms(time, next->time_ms), next->reason);
     }

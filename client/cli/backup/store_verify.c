@@ -10,7 +10,6 @@
 #include "client/cli/backup/store_points.h"
 #include "client/common/moment.h"
 #include "proto/message.h"
-#include "proto/store_move.h"
 #include "proto/utf8.h"
 #include "proto/util/str.h"
 
@@ -239,7 +238,7 @@ static void on_set_result(const struct sluice_result *r, void *user)
 {
     struct set_attempt *a = user;
     a->done = true;
-    a->pending = r->code == SLUICE_E_IN_USE && str_has_prefix(r->message, STORE_MOVE_PENDING);
+    a->pending = r->reason == SLUICE_REASON_STORE_MOVING;
     a->reply = r->reply != NULL ? message_clone(r->reply) : NULL;
     a->outcome = r->outcome;
     a->code = r->code;

@@ -4,8 +4,6 @@
 #include "client/cli/streams/app_skip.h"
 
 #include <inttypes.h>
-#include <stdlib.h>
-#include <string.h>
 
 #include "client/cli/streams/app.h"
 #include "proto/util/lower_bound.h"
@@ -14,6 +12,7 @@ struct offset_probe {
     struct env *env;
     bool done;
     int code;
+    uint64_t loss_end;
     char message[SLUICE_MESSAGE_MAX];
 };
 
@@ -21,18 +20,11 @@ static void on_probed(struct sluice_fetched *f, void *user)
 {
     struct offset_probe *p = user;
     p->code = f->code;
+    p->loss_end = f->reason == SLUICE_REASON_RECORDS_LOST ? f->number : 0;
     snprintf(p->message, sizeof p->message, "%s",
              f->code != 0 && f->message[0] != '\0' ? f->message : sluice_error_text(f->code));
     p->done = true;
     env_stop(p->env);
-}
-
-/* The nodes name lost records as "offsets FIRST to LAST". Returns the offset after them, or 0. */
-static uint64_t parse_loss_end(const char *message)
-{
-    const char *range = strstr(message, " offsets ");
-    const char *to = range != NULL ? strstr(range, " to ") : NULL;
-    return to != NULL ? strtoull(to + strlen(" to "), NULL, 10) + 1 : 0;
 }
 
 /* Sets *end to the end of the loss that the node names for this offset, or to 0 if the record can
@@ -50,7 +42,7 @@ static int probe_offset(struct cli *c, const Sluice__LeaseId *id, uint64_t offse
     while (!p.done) {
         env_uv_run(c->env);
     }
-    *end = p.code == SLUICE_E_CORRUPT ? parse_loss_end(p.message) : 0;
+    *end = p.loss_end;
     return p.code == SLUICE_E_OK || *end > offset
                ? CLI_DONE
                : cli_error("cannot read stream '%s', shard %" PRIu32 ": %s", id->stream, id->shard,

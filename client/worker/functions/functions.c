@@ -9,6 +9,7 @@
 #include "client/worker/job_metrics.h"
 #include "client/worker/worker.h"
 #include "proto/base.h"
+#include "proto/error_reason.h"
 #include "proto/job_items.h"
 #include "proto/jobs/releases.h"
 #include "proto/util/err.h"

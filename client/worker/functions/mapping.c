@@ -3,6 +3,7 @@
 
 #include "client/worker/functions/mapping_run.h"
 #include "proto/base.h"
+#include "proto/error_reason.h"
 #include "proto/job_items.h"
 #include "proto/internal_stream.h"
 #include "proto/jobs/defaults.h"

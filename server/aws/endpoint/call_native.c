@@ -8,6 +8,7 @@
 #include <stdlib.h>
 
 #include "proto/base.h"
+#include "proto/error_reason.h"
 #include "proto/unpack.h"
 #include "server/aws/endpoint/call.h"
 #include "server/control/controller.h"
@@ -125,8 +126,10 @@ static void failed(struct native *n, const Sluice__Error *e)
         code = SLUICE_E_TIMEOUT;
         e = NULL;
     }
+    uint64_t number;
+    enum sluice_reason reason = error_get_reason(e, &number);
     finish(n, &(struct sluice_result){.code = code, .outcome = n->unknown ? SLUICE_UNKNOWN : SLUICE_REJECTED, .message = e != NULL ? e->message : "", .hint = e != NULL ? e->hint : "",
-                                      .attempts = n->attempts});
+                                      .attempts = n->attempts, .reason = reason, .number = number});
 }
 
 static void answered(void *arg, uint8_t kind, const void *message, size_t len)

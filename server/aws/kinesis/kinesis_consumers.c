@@ -31,7 +31,7 @@ static void registered(struct call *c, const struct sluice_result *r)
         call_fail(c, AWS_E_ResourceInUseException, "Consumer %.*s under stream %s already exists for account %s.", (int)name.n, name.p, s->name, s->account);
         return;
     }
-    if (r->code == SLUICE_E_LIMIT && strstr(r->message, TENANT_SHARE_EXCEEDED) == NULL) {
+    if (r->code == SLUICE_E_LIMIT && r->reason != SLUICE_REASON_SHARE_EXCEEDED) {
         call_fail(
             c, AWS_E_LimitExceededException,
             "Stream %s under account %s has reached the maximum number of registered consumers.",

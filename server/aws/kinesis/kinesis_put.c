@@ -375,8 +375,7 @@ static void put_done(const struct sluice_put_result *r, void *user)
     } else {
         slot->unknown |= r->outcome == SLUICE_UNKNOWN;
         count_error(k, r->code, 1);
-        if (r->code == SLUICE_E_NO_SPACE && p->quota_error == NULL &&
-            strstr(r->message, STORAGE_QUOTA_ERROR) != NULL) {
+        if (r->reason == SLUICE_REASON_STORAGE_QUOTA && p->quota_error == NULL) {
             size_t size = strlen(r->message) + 1;
             char *copy = arena_alloc(&p->call->arena, size);
             p->quota_error = copy != NULL ? memcpy(copy, r->message, size) : NULL;

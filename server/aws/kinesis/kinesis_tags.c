@@ -42,7 +42,7 @@ static void tagged(struct call *c, const struct sluice_result *r)
 {
     if (r->code == 0) {
         call_reply_empty(c);
-    } else if (r->code == SLUICE_E_LIMIT && strstr(r->message, TENANT_SHARE_EXCEEDED) == NULL) {
+    } else if (r->code == SLUICE_E_LIMIT && r->reason != SLUICE_REASON_SHARE_EXCEEDED) {
         const struct map_stream *s;
         const struct map_consumer *consumer;
         if (call_resource(c, &s, &consumer)) {

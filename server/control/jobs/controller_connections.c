@@ -212,7 +212,7 @@ void read_connections(struct call *call)
 
 struct connection_change {
     struct controller *c;
-    const struct call *call;
+    struct call *call;
     const Sluice__ConnectionChange *m;
     const struct access_object *before;
     struct controller_entry e;
@@ -276,7 +276,7 @@ static int check_no_other_default(struct connection_change *x, const Sluice__Con
     Sluice__Connection *other = o != NULL && o != x->before ? read_connection(o) : NULL;
     bool taken = other != NULL && other->by_default;
     sluice__connection__free_unpacked(other, NULL);
-    return taken ? err_code(SLUICE_E_EXISTS, x->err,
+    return taken ? err_code(call_set_reason(x->call, SLUICE_REASON_OBSTRUCTED), x->err,
                             "connection %s is already the default for %s: run 'sluice connection "
                             "update %s --no-default' first",
                             o->name, connection_noun(next->kind), o->name)

@@ -196,7 +196,8 @@ static int create_job(struct job_change *x)
             sluice__job_info__unpack(unpack_memory(), x->before->n, x->before->body);
         bool deleting = existing != NULL && existing->deleting;
         sluice__job_info__free_unpacked(existing, NULL);
-        return err_code(SLUICE_E_EXISTS, x->err,
+        int code = deleting ? call_set_reason(x->call, SLUICE_REASON_OBSTRUCTED) : SLUICE_E_EXISTS;
+        return err_code(code, x->err,
                         deleting ? "%s %s is still being deleted" : "%s %s already exists", noun,
                         name);
     }

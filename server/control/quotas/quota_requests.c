@@ -29,7 +29,7 @@ bool quotas_admit_entry(struct call *call, struct controller_entry *e)
     if (shard_quota_admits(call->c->machine, e, call->reason)) {
         return true;
     }
-    call_error(call, SLUICE_E_LIMIT, call->reason);
+    call_error(call, call_set_reason(call, SLUICE_REASON_SHARD_QUOTA), call->reason);
     return false;
 }
 

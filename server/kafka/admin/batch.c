@@ -167,6 +167,7 @@ void admin_item_control_done(struct kafka_call *call, const struct kafka_control
                              void *arg)
 {
     (void)call;
+    ((struct admin_item *)arg)->reason = r->reason;
     bool has_details = r->code != SLUICE_E_OK && r->code != SLUICE_E_NOT_FOUND;
     admin_item_finish(arg, control_error(arg, r->code), has_details ? r->message : NULL);
 }

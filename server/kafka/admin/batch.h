@@ -19,9 +19,10 @@ struct admin_item {
     struct front_shard_call *shard_call;
     struct kafka_offsets_query *query;
 
-    int16_t error;       /* an item that has an error before the batch runs is skipped */
-    const char *message; /* NULL on success */
-    bool repeated;       /* another item reports the same topic */
+    int16_t error;             /* an item that has an error before the batch runs is skipped */
+    const char *message;       /* NULL on success */
+    enum sluice_reason reason; /* of an error from the controller */
+    bool repeated;             /* another item reports the same topic */
     admin_step after_lookup;
     admin_step if_missing; /* optional: finishes the item if its topic does not exist */
 };

@@ -249,7 +249,7 @@ static void note_creation(const struct admin_item *item)
     if (item->error == KAFKA_E_INVALID_TOPIC_EXCEPTION) {
         topic->error = item->error;
     } else if (item->error == KAFKA_E_POLICY_VIOLATION) {
-        kafka_warn_if_quota(item->call->connection, topic->name, item->message);
+        kafka_warn_if_quota(item->call->connection, topic->name, item->reason, item->message);
     } else if ((item->error == 0 && !item->call->connection->deleted_topic) ||
                item->error == KAFKA_E_TOPIC_ALREADY_EXISTS ||
                item->error == KAFKA_E_REQUEST_TIMED_OUT) {

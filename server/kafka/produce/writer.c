@@ -188,7 +188,7 @@ static void record_failure(struct kafka_write *write, const struct front_shard_r
         kafka_throttle_pause(write->call, r->retry_after_ms, a->bytes,
                              write->batch.producer_id >= 0);
     } else if (r->code == SLUICE_E_NO_SPACE) {
-        kafka_warn_if_quota(write->call->connection, write->topic, r->error);
+        kafka_warn_if_quota(write->call->connection, write->topic, r->reason, r->error);
     }
     write->writer->draining = true;
 }
@@ -399,7 +399,7 @@ static const char *explain_missing_shard(const struct kafka_write *write)
         shard_quota_fits(map, s->account, s->creator, 1, err)) {
         return "the partition has no open shard yet";
     }
-    kafka_warn_if_quota(write->call->connection, write->topic, err);
+    kafka_warn_if_quota(write->call->connection, write->topic, SLUICE_REASON_SHARD_QUOTA, err);
     return "the partition needs a new shard, but the shard quota is reached";
 }
 

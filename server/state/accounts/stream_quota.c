@@ -112,11 +112,11 @@ static uint64_t count_available(const struct quota_view *v, struct quota_subject
     }
     uint64_t available = limit - min_u64(used, limit);
     if (available < wanted) {
-        err_set(
-            err,
-            SHARD_QUOTA_ERROR " of %s %s is %" PRIu64 ", with %" PRIu64 " in use and %" PRIu64
-                              " more requested: delete or shrink streams, or have the quota raised",
-            of_user ? "user" : "account", of_user ? who.user : who.account, limit, used, wanted);
+        err_set(err,
+                "the shard quota of %s %s is %" PRIu64 ", with %" PRIu64 " in use and %" PRIu64
+                " more requested: delete or shrink streams, or have the quota raised",
+                of_user ? "user" : "account", of_user ? who.user : who.account, limit, used,
+                wanted);
     }
     return available;
 }

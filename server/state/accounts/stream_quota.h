@@ -10,10 +10,6 @@
 #include "server/state/controller_machine.h"
 #include "server/state/accounts/quota_state.h"
 
-/* Begins the message of a refused put. Its code is NO_SPACE, for which all producers wait. */
-#define STORAGE_QUOTA_ERROR "the storage quota"
-#define SHARD_QUOTA_ERROR "the shard quota" /* begins the message of a refused shard */
-
 void stream_flags_encode(bool on_demand, enum storage_excess excess, const char *creator,
                          struct out_buffer *out);
 enum storage_excess stream_flags_decode(bool *on_demand, char creator[CREATOR_SIZE],

@@ -433,7 +433,7 @@ static void propose_image(struct call *call, const struct controller_machine *im
                    "the backup's metadata exceeds 15 MiB, which needs feature level 15");
     } else if ((details == NULL || !details->in_place) &&
                !shard_quota_admits(call->c->machine, &e, call->reason)) {
-        call_error(call, SLUICE_E_LIMIT, call->reason);
+        call_error(call, call_set_reason(call, SLUICE_REASON_SHARD_QUOTA), call->reason);
     } else if (m->dry_run) {
         struct cluster_map *map = controller_machine_map(image);
         send_description(call, map, recovery_ms, omitted, details);

@@ -229,7 +229,7 @@ static void end_wait(struct controller *c, struct guard_waiter *w, bool served, 
         return;
     }
     if (defers) {
-        call_error(call, SLUICE_E_BUSY, POINT_IS_LATE);
+        call_error(call, call_set_reason(call, SLUICE_REASON_POINT_LATE), POINT_IS_LATE);
     } else if (is_change) {
         if (!served) {
             char quoted[ERR_MAX];

@@ -6,7 +6,6 @@
 #include <stdlib.h>
 
 #include "proto/message.h"
-#include "proto/restore_report.h"
 #include "proto/unpack.h"
 #include "server/access/recovery_rights.h"
 #include "server/state/map/map_compaction.h"
@@ -284,7 +283,8 @@ static void mark_unknown_losses(struct store_description *d, const struct map_sh
     }
     bool known = d->map->level >= FEATURE_LEVEL_POINTS && n <= shard->n_replicas / 2;
     for (unsigned i = 0; !known && i < n; i++) {
-        err_set(silent[i]->error, NO_REPLY ", and " RESTORE_LOSSES_UNKNOWN);
+        err_set(silent[i]->error, NO_REPLY ", and what their restore has lost is unknown");
+        silent[i]->info.reason = SLUICE_REASON_LOSSES_UNKNOWN;
     }
 }
 
@@ -448,6 +448,7 @@ static void query_node(struct store_description *d, uint32_t id)
     const Sluice__StoreProbe m = SLUICE__STORE_PROBE__INIT;
     node->description = d;
     sluice__store_node__init(&node->info);
+    node->info.reason = SLUICE_REASON_OTHER;
     node->info.id = id;
     node->info.error = node->error;
     d->pending++;

@@ -417,6 +417,7 @@ void store_setup_tick(struct controller *c)
     } else if (x->phase == SETUP_COMPARING) {
         x->code = store_move_status(c, x->next, x->error);
         if (x->code != SLUICE_E_IN_USE || late) {
+            call_set_reason(x->call, SLUICE_REASON_STORE_MOVING); /* applies only to IN_USE */
             end_setup(x, false);
         }
     } else if (tested) {

@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "proto/base.h"
+#include "proto/error.h"
 #include "proto/internal_stream.h"
 #include "server/state/restore/restore_image.h"
 #include "server/tiering/store/backup_reader.h"
@@ -50,6 +51,7 @@ void damage_report_add(struct damage_report *r, const Sluice__StoreDamage *m)
     copy->from_offset = m->from_offset;
     copy->to_offset = m->to_offset;
     copy->repaired = m->repaired;
+    copy->reason = m->reason;
     r->v = xrealloc(r->v, (r->n + 1) * sizeof(Sluice__StoreDamage *));
     r->v[r->n++] = copy;
 }
@@ -72,6 +74,7 @@ void damage_report_add_list(struct damage_report *r, const struct damage_list *l
         m.from_offset = item->from;
         m.to_offset = item->to;
         m.repaired = item->repaired;
+        m.reason = item->at_restore ? SLUICE_REASON_FOUND_AT_RESTORE : SLUICE_REASON_OTHER;
         damage_report_add(r, &m);
     }
 }

@@ -79,6 +79,8 @@ void tier_waiter_cancel(struct tier_waiter *w);
 /* The reason for TIER_FAILED: SLUICE_E_BUSY, or SLUICE_E_CORRUPT if an object is lost or damaged.
  * The text is overwritten by the next failure, and is valid as long as the shard. */
 int tier_failure(const struct shard *s, const char **why);
+/* If `err` is that text and reports lost records, returns the offset after them, or else 0. */
+uint64_t tier_lost_end(const struct shard *s, const char *err);
 
 /* Finds the cached data that contains a released offset. `*first_len` is the size of its batch. */
 enum tier_status tier_find(struct shard *s, uint64_t offset, struct tier_waiter *w,

@@ -253,6 +253,7 @@ static void note_failure(struct tier_object *o, const struct object_request *r)
         err_set(err, "the object for offsets %" PRIu64 " to %" PRIu64 " is %s in the store: %s",
                 from, to - 1, state, r->name);
         o->code = SLUICE_E_CORRUPT;
+        o->lost_to = to;
         l->metrics.store_damaged_total++;
     } else {
         err_set(err, "cannot read from the object store: %s", r->error);
@@ -295,6 +296,7 @@ static enum tier_status fail(struct shard *s, int code, const char *why)
 {
     struct shard_tier *t = shard_tier(s);
     t->code = code;
+    t->lost_to = 0;
     err_set(t->error, "%s", why);
     return TIER_FAILED;
 }
@@ -303,6 +305,11 @@ int tier_failure(const struct shard *s, const char **why)
 {
     *why = s->tier->error;
     return s->tier->code;
+}
+
+uint64_t tier_lost_end(const struct shard *s, const char *err)
+{
+    return s->tier != NULL && err == s->tier->error ? s->tier->lost_to : 0;
 }
 
 /* Returns true if the caller may take `n` of the pool. Otherwise records the shard's failure. */
@@ -420,7 +427,9 @@ static enum tier_status use(struct shard *s, struct tier_object *o, struct tier_
         tier_scrub_suspect(s, o->ref.from, o->ref.to, false);
     }
     if (o->code != 0) {
-        return fail(s, o->code, o->error);
+        fail(s, o->code, o->error);
+        shard_tier(s)->lost_to = o->lost_to;
+        return TIER_FAILED;
     }
     TAILQ_REMOVE(queue_of(o), o, queue);
     TAILQ_INSERT_TAIL(queue_of(o), o, queue);

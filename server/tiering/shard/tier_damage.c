@@ -26,7 +26,8 @@ static void add_restore_losses(const struct shard *s, struct damage_list **list)
                                    .problem = shard_loss_problem(loss),
                                    .from = loss->from,
                                    .to = loss->to,
-                                   .repaired = shard_loss_is_repaired(loss)};
+                                   .repaired = shard_loss_is_repaired(loss),
+                                   .at_restore = true};
         memcpy(item.stream_id, s->state.identity.stream_id, sizeof item.stream_id);
         memcpy(item.object, loss->object, sizeof item.object);
         damage_list_add(list, &item);
@@ -47,6 +48,7 @@ const char *tier_describe_placeholder(struct shard *s, uint64_t offset, uint32_t
     const struct shard_loss *loss = shard_losses_find(s->state.losses, offset);
     loss = loss != NULL ? loss : &unlisted;
     char *error = shard_tier(s)->error;
+    shard_tier(s)->lost_to = loss->to;
     err_set(error,
             "the records at offsets %" PRIu64 " to %" PRIu64 " could not be restored from the "
             "backup%s%s",

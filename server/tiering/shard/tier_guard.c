@@ -95,7 +95,7 @@ static void end_trim_wait(struct trim_wait *x, bool is_late)
     if (!is_leading(x->shard)) {
         shard_not_leader(x->shard, x->request);
     } else if (is_late && find_saved_end(x->shard) < x->request->u.cut.offset) {
-        request_error(x->request, SLUICE_E_BUSY, POINT_IS_LATE, 0, 0);
+        request_refuse(x->request, SLUICE_REASON_POINT_LATE, 0, POINT_IS_LATE, 0, 0);
     } else {
         x->resume(x->shard, x->request);
     }

@@ -32,7 +32,8 @@ struct tier_object {
     uint64_t bytes;                 /* that it counts for in the cache */
     int code;                       /* 0, SLUICE_E_BUSY or SLUICE_E_CORRUPT */
     char *error;
-    int status; /* of the get that has led to an error */
+    uint64_t lost_to; /* with SLUICE_E_CORRUPT: the offset after its records */
+    int status;       /* of the get that has led to an error */
     unsigned pins;
     /* Metadata: a page's references or an extent's blocks. Data: the blocks that it has. */
     bool is_data;
@@ -121,6 +122,7 @@ struct shard_tier {
     LIST_HEAD(, tier_waiter) waiters;
     int code; /* of the last lookup that failed */
     char error[ERR_MAX];
+    uint64_t lost_to; /* tier_lost_end() */
     /* Uploads. */
     struct fair_entry due;
     TAILQ_HEAD(tier_uploads, tier_upload) extents; /* in offset order */

@@ -10,7 +10,7 @@ struct damage_item {
     char object[OBJECT_NAME_MAX];
     const char *problem; /* static */
     uint64_t from, to;   /* offsets of the affected records */
-    bool repaired;
+    bool repaired, at_restore;
 };
 
 /* NULL is an empty list. Free it with free(). */

@@ -10,7 +10,6 @@
 #include <stdlib.h>
 
 #include "proto/message.h"
-#include "proto/store_move.h"
 #include "server/tiering/store/store_probe.h"
 #include "server/tiering/verify/store_compare.h"
 
@@ -179,8 +178,7 @@ int store_move_status(struct controller *c, const Sluice__StoreConfig *next, cha
     const struct store_move *x = c->store->verifier->move;
     if (!is_for(x, next) || x->ended_at_ms == 0) {
         return err_code(SLUICE_E_IN_USE, err,
-                        STORE_MOVE_PENDING
-                        ", because its copy is being verified: repeat "
+                        "the store has not moved yet, because its copy is being verified: repeat "
                         "the command when 'sluice store describe' shows the result");
     }
     if (x->report.error[0] != '\0') {

@@ -9,7 +9,6 @@
 #include "client/cli/backup/restore_losses.h"
 #include "client/cli/backup/store_damage.h"
 #include "proto/message.h"
-#include "proto/restore_report.h"
 
 static unsigned silent_replies, errors;
 
@@ -24,7 +23,8 @@ int cli_request(struct cli *c, enum frame_kind kind, const ProtobufCMessage *mes
     reply.n_nodes = 1;
     if (silent_replies > 0) {
         silent_replies--;
-        node.error = (char *)"no reply, and " RESTORE_LOSSES_UNKNOWN;
+        node.error = (char *)"no reply";
+        node.reason = SLUICE_REASON_LOSSES_UNKNOWN;
     }
     *(Sluice__StoreReply **)reply_out = message_clone(&reply.base);
     return CLI_DONE;
