@@ -9,7 +9,7 @@ static void write_rows(const struct row_schema *s, const struct json_tree *recor
     struct strbuf rows = {0};
     struct json_tree check = {0};
     char err[ERR_MAX];
-    bool ok = row_schema_write(s, record, &rows, err);
+    bool ok = row_schema_write(s, record, &rows, NULL, err);
     sluice_assert(ok ? json_tree_parse(&check, rows.data, rows.len) == NULL : rows.len == 0);
     json_tree_free(&check);
     strbuf_free(&rows);

@@ -280,7 +280,7 @@ def refused():
 
 def precise():
     records = [{"id": 0, "at": "2026-01-31T10:15:00.123456789Z"}, {"id": 1, "price": 1.005}]
-    records += [{"id": 2, "at": "202601311015"}]
+    records += [{"id": 2, "at": 20260131}]
     options = "--columns id:int,at:timestamp,price:decimal(4,2) --dead-letter dead"
     deliver("precise", records, options)
     deliver("rounded", records, f"{options} --inexact round")
@@ -290,6 +290,10 @@ def precise():
         equal("its rows", [list(map(str, r.values())) for r in catalog.rows(name)], rows[:n])
         check("a compact time fails", any("is ambiguous" in text for text in dead_letters(name)))
     wait_for("a warning", 20, lambda: "times are rounded" in sluice("delivery logs precise"))
+    deliver("digits", [{"at": "2026013110"}], "--columns at:timestamp --partition-by 'year(at)'")
+    await_records("digits", 1)
+    equal("a Unix time", [str(r["at"]) for r in catalog.rows("digits")], ["2034-03-15 05:25:10"])
+    wait_for("its warning", 20, lambda: "could also mean" in sluice("delivery logs digits"))
 
 
 def advice():

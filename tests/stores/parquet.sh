@@ -56,6 +56,7 @@ must "a delivery with nested and exact columns" exits 0 "$sluice" delivery creat
 cat >"$work/good" <<'END'
 {"id":1,"v":1.234567890123456789,"t":1518033528123456,"j":[1.10,1e400],"log.level":"a\u0000'"}
 {"id":2,"n":[{"a\"=,":"20170207","m":{"":0.1}},null]}{"id":3,"n":[]}
+{"id":7,"t":"2026013110"}{"id":8,"t":202601311015}{"id":9,"t":"20260131T1015"}
 END
 cat >"$work/bad" <<'END'
 {"id":2.7}
@@ -66,11 +67,16 @@ cat >"$work/expected" <<'END'
 {"0": "a\u0000'", "id": 1, "j": "[1.10,1e400]", "n": null, "t": "2018-02-07T19:58:48.123456", "v": "1.234567890123456789"}
 {"0": null, "id": 2, "j": null, "n": [{"a\"=,": "2017-02-07", "m": [["", 0.1]]}, null], "t": null, "v": null}
 {"0": null, "id": 3, "j": null, "n": [], "t": null, "v": null}
+{"0": null, "id": 7, "j": null, "n": null, "t": "2034-03-15T05:25:10", "v": null}
+{"0": null, "id": 8, "j": null, "n": null, "t": "1976-06-02T22:08:31.015000", "v": null}
+{"0": null, "id": 9, "j": null, "n": null, "t": "2026-01-31T10:15:00", "v": null}
 END
 cat "$work/bad" "$work/good" >"$work/rows"
 must "odd records are put" exits 0 "$sluice" put odd "$work/rows"
 check "every value is exact" until_ok 60 rows_are exact/ "$work/expected"
 check "and every other record has failed" until_ok 30 failed_are exact-failed/ "$work/bad"
+warns_of_digits() { "$sluice" delivery logs exact | grep -q "could also mean.*20260131T1015"; }
+check "a Unix time that spells a date gets a warning" until_ok 30 warns_of_digits
 
 must "a stream whose fields change" exits 0 "$sluice" stream create changing --shards 2
 must "a delivery that infers them" exits 0 "$sluice" delivery create widening --from changing \

@@ -206,7 +206,7 @@ bool row_infer_widen(struct row_schema *s, const struct json_tree *record, char 
         ok = ok && (widen(&w, &wider.root, document, 0) || err_fail(err, "%s", w.problem));
     }
     struct strbuf rows = {0};
-    ok = ok && row_schema_write(&wider, record, &rows, err);
+    ok = ok && row_schema_write(&wider, record, &rows, NULL, err);
     strbuf_free(&rows);
     row_schema_free(ok ? s : &wider);
     *s = ok ? wider : *s;

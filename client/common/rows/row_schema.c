@@ -320,16 +320,19 @@ static bool write_row(const struct row_schema *s, const struct json_node *docume
 }
 
 bool row_schema_write(const struct row_schema *s, const struct json_tree *record,
-                      struct strbuf *out, char err[ERR_MAX])
+                      struct strbuf *out, bool *has_ambiguous_time, char err[ERR_MAX])
 {
     const struct json_node **values = xcalloc(s->root.n_children + 1, sizeof *values);
+    struct row_fields fields = {.values = values};
     size_t start = out->len;
     bool ok = true;
     JSON_FOR_EACH(document, record->nodes) {
-        ok = ok && write_row(s, document, &(struct row_fields){.values = values}, out, err);
+        ok = ok && write_row(s, document, &fields, out, err);
     }
     if (!ok) {
         strbuf_truncate(out, start);
+    } else if (has_ambiguous_time != NULL && fields.rounding.has_ambiguous_time) {
+        *has_ambiguous_time = true;
     }
     free(values);
     return ok;

@@ -25,9 +25,10 @@ void row_schema_free(struct row_schema *s);
 
 /* Appends a line for each document of a record: a JSON object with the members "0", "1", ... for
  * the columns, in which all scalars are strings. Returns false, fills `err` and leaves `out`
- * unchanged if any document does not fit. */
+ * unchanged if any document does not fit. Sets *has_ambiguous_time, unless that is NULL, if it has
+ * appended such a time (row_time.h). */
 bool row_schema_write(const struct row_schema *s, const struct json_tree *record,
-                      struct strbuf *out, char err[ERR_MAX]);
+                      struct strbuf *out, bool *has_ambiguous_time, char err[ERR_MAX]);
 
 /* The fields of a document. */
 struct row_fields {

@@ -93,7 +93,8 @@ static bool parse_compact(const char *p, size_t n, struct calendar_instant *out)
     return iso.dropped == 0 && parse_text(text, iso.len, out) == NULL;
 }
 
-const char *row_time_parse(const struct json_node *v, struct calendar_instant *out)
+const char *row_time_parse(const struct json_node *v, struct calendar_instant *out,
+                           bool *is_ambiguous)
 {
     struct number x;
     if (!json_node_number(v, &x)) {
@@ -105,12 +106,11 @@ const char *row_time_parse(const struct json_node *v, struct calendar_instant *o
         if (!has_epoch_unit(digits) || (is_text && digits == 8)) {
             return NULL;
         }
-        /* With 8 or 12 digits, the Unix time is in the 1970s. With others it is in the 2030s, which
-         * is likelier than a date without quotes or from the last century. */
-        if (digits == 8 || digits == 12 || (is_text && x.text[0] == '2')) {
+        if (digits == 8) {
             return "is ambiguous: it could be a date without separators or a Unix timestamp; write "
-                   "it like 2026-01-31T10:15";
+                   "it like 2026-01-31";
         }
+        *is_ambiguous = true;
     }
     /* "2026" and "202601" are no seconds of January 1970 */
     bool partial_date = is_text && x.n_digits > 0 && digits < 9;

@@ -7,14 +7,24 @@
  *   up to 10 digits  seconds         15 or 16 digits  microseconds
  *   12 or 13 digits  milliseconds    18 or 19 digits  nanoseconds
  *
- * Digits that are plausible both as such a number and as a time without separators are refused. */
+ * Digits of these sizes are a Unix timestamp even if they also spell a time without separators, as
+ * up to 1 in 100 timestamps of some years do. Refusing them would fail correct records at random.
+ * Eight digits are the exception: in quotes they are a date, and without quotes they are refused if
+ * they spell one. */
 #ifndef SLUICE_ROWS_ROW_TIME_H
 #define SLUICE_ROWS_ROW_TIME_H
 
 #include "client/common/rows/json_tree.h"
 #include "proto/util/calendar.h"
 
-/* Returns NULL, or a static string that completes "the value ...". */
-const char *row_time_parse(const struct json_node *v, struct calendar_instant *out);
+/* What a delivery logs after it has written an ambiguous time. */
+#define ROW_TIME_WARNING \
+    "a time that could also mean YYYYMMDDhhmm was written as a Unix timestamp; if the digits are " \
+    "a date, put a T after the day, as in 20260131T1015"
+
+/* Returns NULL, or a static string that completes "the value ...". Sets *is_ambiguous if a Unix
+ * timestamp also spells a time without separators, and otherwise leaves it unchanged. */
+const char *row_time_parse(const struct json_node *v, struct calendar_instant *out,
+                           bool *is_ambiguous);
 
 #endif

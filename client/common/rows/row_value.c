@@ -153,7 +153,7 @@ static const char *write_time(enum column_kind kind, const struct json_node *v,
                               struct row_rounding *rounding, struct strbuf *out)
 {
     struct calendar_instant time;
-    const char *problem = row_time_parse(v, &time);
+    const char *problem = row_time_parse(v, &time, &rounding->has_ambiguous_time);
     if (problem != NULL) {
         return problem;
     }
@@ -223,7 +223,8 @@ int64_t row_value_get_number(enum column_kind kind, const struct json_node *v)
     }
     if (kind == COLUMN_DATE || kind == COLUMN_TIMESTAMP) {
         struct calendar_instant time = {0};
-        row_time_parse(v, &time);
+        bool is_ambiguous = false; /* row_value_write() has reported it */
+        row_time_parse(v, &time, &is_ambiguous);
         if (kind == COLUMN_DATE) {
             return time.seconds / DAY_S - (time.seconds % DAY_S < 0);
         }

@@ -11,9 +11,10 @@
 
 /* The values that are rounded instead of refused. */
 struct row_rounding {
-    bool times;            /* to microseconds */
-    bool others;           /* numbers to decimals or floats, and times to their dates */
-    bool has_rounded_time; /* output */
+    bool times;              /* to microseconds */
+    bool others;             /* numbers to decimals or floats, and times to their dates */
+    bool has_rounded_time;   /* output */
+    bool has_ambiguous_time; /* output; see row_time.h */
 };
 
 /* Appends the value as a JSON string that DuckDB casts to the type without loss. The value is not

@@ -8,6 +8,7 @@
 #include <stdlib.h>
 
 #include "client/common/rows/row_infer.h"
+#include "client/common/rows/row_time.h"
 #include "client/query/commands/command.h"
 #include "client/query/db/parquet.h"
 #include "proto/base.h"
@@ -23,17 +24,22 @@ static bool lines_convert(struct row_schema *schema, FILE *in, FILE *rows)
     struct strbuf row = {0};
     char *line = NULL, problem[ERR_MAX];
     size_t cap = 0, number = 0;
+    bool is_ambiguous = false;
     rewind(in);
     for (ssize_t len; (len = getline(&line, &cap, in)) > 0; number++) {
         bool fits =
             json_tree_parse(&record, line, (size_t)len) == NULL &&
             (schema->origin == COLUMN_DECLARED || row_infer_widen(schema, &record, problem));
-        if (rows != NULL && fits && row_schema_write(schema, &record, &row, problem)) {
+        if (rows != NULL && fits &&
+            row_schema_write(schema, &record, &row, &is_ambiguous, problem)) {
             fwrite(row.data, 1, row.len, rows);
             strbuf_truncate(&row, 0);
         } else if (rows != NULL) {
             printf("%zu\n", number);
         }
+    }
+    if (is_ambiguous) {
+        fputs("sluice-query: warning: " ROW_TIME_WARNING "\n", stderr);
     }
     free(line);
     strbuf_free(&row);

@@ -19,7 +19,7 @@ static void assert_rows(struct row_schema *s, const char *record, const char *ex
     char err[ERR_MAX] = "";
     const char *problem = json_tree_parse(&tree, record, strlen(record));
     bool ok = problem == NULL && (s->origin == COLUMN_DECLARED || row_infer_widen(s, &tree, err)) &&
-              row_schema_write(s, &tree, &rows, err);
+              row_schema_write(s, &tree, &rows, NULL, err);
     const char *got = ok ? rows.data : problem != NULL ? problem : err;
     if (ok) {
         strbuf_truncate(&rows, rows.len - 1);
@@ -39,6 +39,50 @@ static void assert_column(const char *type, const char *path, const char *record
     assert_true(row_schema_declare(&s, "v", type, path));
     snprintf(row, sizeof row, "{\"0\":%s}", value);
     assert_rows(&s, record, value[0] == '!' ? value : row);
+    row_schema_free(&s);
+}
+
+static void ambiguous_times_are_unix_times(void **state)
+{
+    (void)state;
+    static const struct {
+        const char *value, *time;
+        bool is_ambiguous;
+    } cases[] = {
+        {"\"2026013110\"", "2034-03-15 05:25:10.000000000", true},
+        {"2026013110", "2034-03-15 05:25:10.000000000", true},
+        {"\"1901011200\"", "2030-03-29 10:40:00.000000000", true},
+        {"202601311015", "1976-06-02 22:08:31.015000000", true},
+        {"\"202601311015\"", "1976-06-02 22:08:31.015000000", true},
+        {"\" 199912312359\"", "1976-05-02 19:11:52.359000000", true},
+        {"\"2026013110150012\"", "2034-03-15 05:25:10.150012000", true},
+        {"\"2026013110150012000\"", "2034-03-15 05:25:10.150012000", true},
+        {"\"2026013124\"", "2034-03-15 05:25:24.000000000", false},
+        {"202613311015", "1976-06-03 01:28:31.015000000", false},
+        {"\"20260131T1015\"", "2026-01-31 10:15:00.000000000", false},
+        {"\"20260131T10\"", "2026-01-31 10:00:00.000000000", false},
+        {"20260131101500", "2026-01-31 10:15:00.000000000", false},
+        {"\"20260131\"", "2026-01-31 00:00:00.000000000", false},
+    };
+    struct row_schema s = ROW_SCHEMA_INIT(COLUMN_DECLARED);
+    assert_true(row_schema_declare(&s, "v", "array<timestamp>", ""));
+    for (size_t i = 0; i < ARRAY_LEN(cases); i++) {
+        struct json_tree tree = {0};
+        struct strbuf rows = {0};
+        char record[100], expected[100], err[ERR_MAX];
+        bool is_ambiguous = false;
+        snprintf(record, sizeof record, "{\"v\":[%s]} {\"v\":[0]}", cases[i].value);
+        snprintf(expected, sizeof expected, "{\"0\":[\"%s\"]}\n", cases[i].time);
+        assert_null(json_tree_parse(&tree, record, strlen(record)));
+        if (!row_schema_write(&s, &tree, &rows, &is_ambiguous, err)) {
+            fail_msg("%s: %s", record, err);
+        }
+        strbuf_truncate(&rows, strcspn(rows.data, "\n") + 1);
+        assert_string_equal(rows.data, expected);
+        assert_int_equal(is_ambiguous, cases[i].is_ambiguous);
+        strbuf_free(&rows);
+        json_tree_free(&tree);
+    }
     row_schema_free(&s);
 }
 
@@ -93,11 +137,6 @@ static void scalars_are_exact_or_refused(void **state)
         {"timestamp", "\"20260131 1015\"", "2026-01-31 10:15:00.000000000"},
         {"timestamp", "\"20260131-1015\"", "!not an ISO 8601 or Unix timestamp"},
         {"timestamp", "\"20260131T1015.5\"", "!not an ISO 8601 or Unix timestamp"},
-        {"timestamp", "\"202601311015\"", "!could be a date without separators"},
-        {"timestamp", "\" 199912312359\"", "!could be a date without separators"},
-        {"timestamp", "202601311015", "!could be a date without separators"},
-        {"timestamp", "\"2026013110\"", "!could be a date without separators"},
-        {"timestamp", "\"2026013110150012\"", "!could be a date without separators"},
         {"timestamp", "2026013110", "2034-03-15 05:25:10.000000000"},
         {"timestamp", "\"2026013110150\"", "2034-03-15 05:25:10.150000000"},
         {"timestamp", "\"2000000000\"", "2033-05-18 03:33:20.000000000"},
@@ -288,6 +327,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(scalars_are_exact_or_refused),
+        cmocka_unit_test(ambiguous_times_are_unix_times),
         cmocka_unit_test(values_are_rounded_on_request),
         cmocka_unit_test(fields_are_found),
         cmocka_unit_test(nested_types_are_checked),

@@ -8,6 +8,7 @@
 #include <inttypes.h>
 #include <poll.h>
 
+#include "client/common/rows/row_time.h"
 #include "client/worker/clock.h"
 #include "client/worker/delivery/sink_outcome.h"
 #include "client/worker/job.h"
@@ -266,7 +267,8 @@ static void report_commit(const struct iceberg_call *c, const struct iceberg_sna
     size_t n_snapshots = s->table->n_snapshots + 1;
     job_metrics_add(c->job, JOB_METER_SNAPSHOTS, "Iceberg", (double)n_snapshots);
     job_metrics_add(c->job, JOB_METER_MANIFESTS, "Iceberg", (double)s->n_manifests);
-    if (max_u64(n_snapshots, s->n_manifests) > MAINTENANCE_ABOVE) {
+    bool may_be_wrong = strcmp(c->batch->warning, ROW_TIME_WARNING) == 0; /* that matters more */
+    if (max_u64(n_snapshots, s->n_manifests) > MAINTENANCE_ABOVE && !may_be_wrong) {
         c->batch->warning[0] = '\0';
         sink_warn(c->batch,
                   "the table has more than %d snapshots or manifests, which slows down "

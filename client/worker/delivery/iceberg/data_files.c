@@ -4,6 +4,7 @@
 
 #include <strings.h>
 
+#include "client/common/rows/row_time.h"
 #include "client/common/rows/row_value.h"
 #include "client/worker/delivery/objects/parquet_process.h"
 #include "client/worker/delivery/sink_outcome.h"
@@ -292,6 +293,9 @@ bool data_files_write(const struct data_files_input *in, struct iceberg_files *o
     w.fields.rounding = (struct row_rounding){.times = true, .others = rounds};
     fill_chunk(&w);
     bool ok = w.rows.len == 0 || encode_files(&w, &encoded, err);
+    if (w.fields.rounding.has_ambiguous_time) {
+        sink_warn(in->batch, ROW_TIME_WARNING);
+    }
     if (w.fields.rounding.has_rounded_time && !rounds) {
         sink_warn(in->batch, "times are rounded to microseconds, the resolution of Iceberg");
     }

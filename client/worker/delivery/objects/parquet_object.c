@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "client/common/rows/row_infer.h"
+#include "client/common/rows/row_time.h"
 #include "client/worker/delivery/objects/parquet_columns.h"
 #include "client/worker/delivery/objects/parquet_process.h"
 #include "client/worker/delivery/sink_outcome.h"
@@ -149,12 +150,17 @@ static bool schema_infer(const struct parquet *p, struct row_schema *schema,
 static void rows_fill(const struct row_schema *schema, struct parquet_input *in, size_t *next,
                       struct strbuf *rows)
 {
+    bool is_ambiguous = false;
     strbuf_truncate(rows, 0);
     for (; *next < in->n && rows->len < CHUNK_BYTES; ++*next) {
         char reason[ERR_MAX];
-        if (record_parse(in, *next) && !row_schema_write(schema, &in->tree, rows, reason)) {
+        if (record_parse(in, *next) &&
+            !row_schema_write(schema, &in->tree, rows, &is_ambiguous, reason)) {
             record_refuse(in, *next, reason);
         }
+    }
+    if (is_ambiguous) {
+        sink_warn(in->batch, ROW_TIME_WARNING);
     }
 }
 
