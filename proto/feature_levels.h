@@ -141,6 +141,7 @@ enum {
     FEATURE_LEVEL_NEAR_BOUNDARIES = 17, /* see reshard_is_even() */
     /* Groups store when they began to read a topic, and their coordinators serve ListOffsets. */
     FEATURE_LEVEL_KAFKA_GROUP_STARTS = 17,
+    JOB_LEVEL_QUERY_REVISION_3 = 17,
 };
 
 #endif

@@ -321,6 +321,9 @@ static bool check_engine(const Sluice__Query *q, char err[ERR_MAX])
 static unsigned get_feature_level(const Sluice__JobInfo *job)
 {
     const Sluice__Query *q = job->query;
+    if (q->revision >= 3) {
+        return JOB_LEVEL_QUERY_REVISION_3;
+    }
     if (q->step_forms[0] != '\0') {
         return JOB_LEVEL_STEP_FORMS;
     }

@@ -136,13 +136,13 @@ def the_shell_replaces_a_query():
     check("a deletion names the writer", "is written by query 'e'" in shown, shown)
 
 
-def plan_update(old, new, level):
+def plan_update(old, new, level, revision=0):
     """Returns what the planner gives the console for a query that an earlier release has stored."""
     columns = [(5, message((1, n), (2, t))) for n, t in (("v", "BIGINT"), ("t", "TIMESTAMPTZ"))]
     settings = [(3, message((2, "s"), *columns)), (6, 1), (41, 2)]
-    stored = message((1, 3), (2, "q"), (18, message((1, old), *settings)))
+    stored = message((1, 3), (2, "q"), (18, message((1, old), *settings, (44, revision))))
     edit = message((1, stored), (3, level))
-    query = message((1, new), *settings, (44, int(level >= 15)), (70, edit))
+    query = message((1, new), *settings, (44, max(level - 14, 0)), (70, edit))
     done = subprocess.run(
         [sluice.program + "-query", "plan"], input=query, capture_output=True, check=True
     )
@@ -158,6 +158,10 @@ def a_released_query_is_previewed():
     found = plan_update(text, text + " -- x", 14)["preview"]
     equal("level 14 cannot rebuild", (outcomes(found), found["sources"]), ({"starts_empty"}, []))
     check("which is a loss", found["loses_state"])
+    for star, revision in (("* EXCLUDE (sequence_number)", 2), ("* NOT LIKE 'v%'", 3)):
+        text = f"INSERT INTO o SELECT DISTINCT * FROM (SELECT {star} FROM s)"
+        edit = plan_update(text, text + " -- x", 17, revision=2)
+        equal(f"state is kept unless a field leaks: {star}", edit["revision"], revision)
 
 
 def other_jobs_have_dry_runs():

@@ -391,21 +391,36 @@ PAYMENT_COLUMNS = [
 
 
 def test_stars():
-    def run(select, columns=PAYMENT_COLUMNS, before="", revision=2):
+    def run(select, columns=PAYMENT_COLUMNS, before="", revision=3):
         return Query(select, columns, before, revision).feed(corrected.PAYMENTS)
 
     def check_hidden(select, *options):
         texts = run(select, *options).texts()
         check(select, texts and corrected.CARD not in "".join(texts), texts)
 
-    for select in corrected.HIDING:
+    def get_row(select, revision=3):
+        return json.loads(run(select, revision=revision).texts()[0])
+
+    for select in corrected.HIDING[:5]:
+        check_hidden(select, PAYMENT_COLUMNS, "", 2)
+    for select in corrected.HIDING + corrected.PATTERNS:
         check_hidden(select)
-    excluding = corrected.HIDING[0]
-    check_hidden(excluding, declare(("card", "VARCHAR"), ("data", "BIGINT", "$.id")))
-    check_hidden("SELECT * EXCLUDE (card) FROM w", PAYMENT_COLUMNS, "CREATE STREAM w AS FROM s; ")
-    for select, revision in [*((select, 2) for select in corrected.KEEPING), (excluding, 1)]:
-        row = json.loads(run(select, revision=revision).texts()[0])
+    excluding, pattern = corrected.HIDING[0], corrected.PATTERNS[0]
+    for select in (excluding, pattern):
+        check_hidden(select, declare(("card", "VARCHAR"), ("data", "BIGINT", "$.id")))
+        check_hidden(select.replace("FROM s", "FROM w"), PAYMENT_COLUMNS, "CREATE STREAM w AS FROM s; ")
+    check_hidden(pattern, PAYMENT_COLUMNS[:1])  # the sample lacked the field
+    for select, revision in [
+        *((select, 3) for select in corrected.KEEPING),
+        *((select, 2) for select in [pattern, *corrected.REMOVING]),
+        (excluding, 1),
+    ]:
+        row = get_row(select, revision)
         check(select, corrected.CARD in row.get("data", ""), row)
+    for select in corrected.REMOVING:
+        equal(select, get_row(select).keys() & {"card", "data"}, {"card"})
+    for select, names in corrected.MATCHES:
+        equal(select, list(get_row(select)), names)
     for select, expected in corrected.DISTINCT + corrected.UNIONS:
         equal(select, run(select).rows(), expected)
     rows = run("SELECT DISTINCT * FROM s", PAYMENT_COLUMNS[1:]).rows()
@@ -419,7 +434,13 @@ def test_stored_stars_warn():
         ("SELECT DISTINCT * FROM s", 1, "list its columns"),
         ("SELECT * EXCLUDE (card, data) FROM s", 1, ""),
         ("SELECT id FROM (SELECT * EXCLUDE (card) FROM s)", 1, ""),
-        ("SELECT * EXCLUDE (card) FROM s", 2, ""),
+        *((select, 2, "") for select in corrected.HIDING[:5] + corrected.REMOVING),
+        *((select, 2, "list its columns") for select in corrected.PATTERNS[::3]),
+        (corrected.PATTERNS[0], 0, "list its columns"),
+        (corrected.PATTERNS[0], 3, ""),
+        ("SELECT COLUMNS('^i') FROM s", 2, ""),
+        ("SELECT COLUMNS(* EXCLUDE (card))::VARCHAR FROM s", 2, ""),
+        ("SELECT id FROM (SELECT * NOT LIKE 'card%' FROM s)", 2, ""),
     ):
         query = make_query(f"INSERT INTO out {select}", PAYMENT_COLUMNS, revision)
         plan = json.loads(subprocess.check_output([sys.argv[1], "plan"], input=query))

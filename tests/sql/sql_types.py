@@ -192,6 +192,12 @@ def test_stars():
     create("paid", *corrected.PAYMENTS)
     hiding = [
         *corrected.HIDING,
+        *corrected.PATTERNS,
+        "SELECT a.* NOT LIKE 'card%' FROM s a JOIN s b USING (id)",
+        "SELECT * NOT LIKE 'card%' FROM latest(s)",
+        "SELECT * NOT LIKE 'card%' FROM s a JOIN s b USING (id)",
+        "SELECT COLUMNS('^[^c]') FROM s a, range(1) b WHERE record_data IS NOT NULL",
+        "SET VARIABLE p = '^[^c]'; SELECT COLUMNS(getvariable('p')) FROM s",
         "SELECT * EXCLUDE (card) FROM s a JOIN s b USING (id)",
         "SELECT * EXCLUDE (card) FROM (SELECT * FROM s a JOIN s b USING (card))",
         "CREATE VIEW v AS FROM s; SELECT * EXCLUDE (card) FROM v",
@@ -213,6 +219,13 @@ def test_stars():
         check(select, text and corrected.CARD not in text and "record_data" not in text, text)
     for select, text in zip(corrected.KEEPING, run_all("paid", corrected.KEEPING)):
         check(select, corrected.CARD in parse(text)[0].get("data", ""), text)
+    for select, text in zip(corrected.REMOVING, run_all("paid", corrected.REMOVING)):
+        equal(select, parse(text)[0].keys() & {"card", "data"}, {"card"})
+    for select, names in corrected.MATCHES:
+        equal(select, list(parse(run_all("paid", [select])[0])[0]), names)
+    create("lines", "a line")
+    text = sluice("sql", "SELECT * EXCLUDE (shard_id) FROM lines")
+    check("a record without fields keeps its data", "a line" in text, text)
     check_results("paid", corrected.DISTINCT + corrected.UNIONS)
     union = "SELECT count(*) FROM (FROM s UNION SELECT * REPLACE (1 AS id) FROM s)"
     check_results("paid", [(union, [(4,)])])
@@ -229,6 +242,17 @@ def test_stars():
     advised = "INSERT INTO leaking SELECT * EXCLUDE (card, data) FROM paid"
     sluice("query", "update", "leaking", advised)
     check("until its advice is followed", until(20, lambda: not warns()))
+
+    def has_warning():
+        return "list its columns" in sluice("query", "describe", "matching")
+
+    start_query("matching", "SELECT * NOT LIKE 'card%' FROM paid", "--engine", "1")
+    check("a stored pattern warns", until(20, has_warning))
+    sluice("query", "update", "matching", "INSERT INTO matching SELECT * NOT LIKE 'c%' FROM paid")
+    check("until it is edited", until(20, lambda: not has_warning()))
+    put("paid", f'{{"id":77,"card":"{corrected.CARD}"}}')
+    rows = until(20, lambda: [row for row in read("matching") if row["id"] == 77])
+    check("then it hides the field", rows and corrected.CARD not in str(rows), rows)
 
 
 def test_similar_names():

@@ -31,15 +31,61 @@ HIDING = [
     "SELECT * EXCLUDE (card) FROM s JOIN (SELECT id, 1 AS data FROM s) b USING (id)",
     "SELECT x.* EXCLUDE (card) FROM (SELECT s AS x FROM s)",
 ]
+# Up to revision 2, these write it in `data`, and get a warning.
+PATTERNS = [
+    "SELECT * NOT LIKE 'card%' FROM s",
+    "SELECT * LIKE '%d%a%' FROM (SELECT *, 1 AS day FROM s)",
+    "SELECT * NOT ILIKE 'CARD%' ESCAPE '$' FROM s",
+    "SELECT * GLOB '[!c]*' FROM s",
+    "SELECT * SIMILAR TO '[^c].*a.*|^id' FROM (SELECT * RENAME (card AS c) FROM s)",
+    "SELECT * NOT SIMILAR TO 'card' FROM s",
+    "SELECT * EXCLUDE (shard_id) NOT LIKE 'card%' FROM s",
+    "SELECT p.* NOT LIKE 'card%' FROM s p",
+    "SELECT * NOT LIKE 'card%' AS 'p_\\0' FROM s",
+    "SELECT COLUMNS('^[^c]') FROM s",
+    "SELECT COLUMNS('^' || '[^c]') FROM s",
+    "SELECT COLUMNS('^([^c].*)') AS 'p_\\1' FROM s",
+    "SELECT COLUMNS(lambda c: c <> 'card') FROM s",
+    "SELECT COLUMNS(c -> c NOT IN ('card', 'DATA')) FROM s",
+    "SELECT COLUMNS([c FOR c IN (*) IF c <> 'card']) FROM s",
+    "SELECT COLUMNS('^[^c]')::VARCHAR || COLUMNS('^[^c]')::VARCHAR FROM s",
+    f"SELECT max(COLUMNS('^(id|d)')) FROM {WINDOW} GROUP BY window_start",
+    "SELECT to_json(struct_pack(*COLUMNS('^[^c]'))) AS j FROM s",
+    "SELECT * FROM (SELECT * NOT LIKE 'card%' FROM s) WHERE data LIKE '%id%'",
+    "WITH w AS (SELECT COLUMNS('^[^c]') FROM s) SELECT * EXCLUDE (id) FROM w",
+    "WITH w AS (FROM s) SELECT * NOT LIKE 'card%' FROM w",
+    "SELECT * NOT LIKE 'card%' FROM s UNION ALL SELECT COLUMNS('^[^c]') FROM s",
+    "SELECT x.* NOT LIKE 'card%' FROM (SELECT s AS x FROM s)",
+    "SELECT * EXCLUDE (card) FROM (SELECT COLUMNS('.*') FROM s)",
+    "SELECT * EXCLUDE (card) FROM (SELECT COLUMNS(*)::VARCHAR FROM s)",
+    "SELECT * EXCLUDE (p_card) FROM (SELECT COLUMNS(*) AS 'p_\\0' FROM s)",
+]
+# These omit `data` from revision 3, although they hide no field.
+REMOVING = [
+    "SELECT * EXCLUDE (shard_id) FROM s",
+    "SELECT * REPLACE ('' AS partition_key) FROM s",
+    "SELECT * EXCLUDE (n) FROM (SELECT *, 1 AS n FROM s)",
+    "SELECT DISTINCT * EXCLUDE (sequence_number) FROM s",
+]
+# The columns that remain.
+MATCHES = [
+    ("SELECT * NOT LIKE '%\\_%' ESCAPE '\\' FROM s", ["id", "card"]),
+    ("SELECT * SIMILAR TO '^[cd]a' FROM s", ["card"]),
+    ("SELECT COLUMNS('^[cd]a') FROM s", ["card"]),
+    ("SELECT COLUMNS('^(i|sh)') FROM s", ["id", "shard_id"]),
+    ("SELECT DISTINCT * FROM (SELECT COLUMNS('^(i|da)') FROM s)", ["id"]),
+    ("SELECT COLUMNS(['id', 'DATA']) FROM s", ["id", "data"]),
+]
 MASKED = "SELECT * REPLACE ('' AS card) FROM s"
 # These still have it in `data`.
 KEEPING = [
     "SELECT * FROM s",
-    "SELECT * EXCLUDE (shard_id) FROM s",
+    "SELECT COLUMNS(*) FROM s",
+    "SELECT * RENAME (id AS n) FROM s",
     "SELECT * EXCLUDE (card), data FROM s",
-    "SELECT * EXCLUDE (n) FROM (SELECT *, 1 AS n FROM s)",
+    "SELECT COLUMNS('data') FROM s",
     "SELECT data FROM (SELECT * EXCLUDE (card) FROM s)",
-    "SELECT DISTINCT * EXCLUDE (sequence_number) FROM s",
+    "SELECT data FROM (SELECT * NOT LIKE 'card%' FROM s)",
 ]
 UNIONS = [
     (f"SELECT count(*), count(data) FROM (FROM s UNION ALL {MASKED})", [(6, 3)]),

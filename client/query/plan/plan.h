@@ -229,8 +229,7 @@ struct plan {
     unsigned version; /* 1 or 2 */
     /* Query.revision. A plan of revision 0 must stay as it is, because queries have stored it. */
     unsigned revision;
-    bool needs_corrections; /* revisions before 2 would misread the SQL (typing/README.md) */
-    const char *warning;    /* how this revision misreads it, as a static string; or NULL */
+    const char *warning; /* how this revision misreads the SQL, as a static string; or NULL */
     struct plan_relation *relations;
     size_t n_relations;
     struct plan_statement *statements;

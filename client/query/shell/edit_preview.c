@@ -156,8 +156,7 @@ static struct edit_candidate choose_revision(const struct preview_context *x,
     bool needs_engine_2 =
         !x->request->may_keep_engine || x->q->close_when_idle || x->q->state_lifetime_ms != 0;
     if (newest.edit == NULL || (stored->engine == 0 && needs_engine_2) ||
-        stored->revision >= x->q->revision || edit_count_discarded(newest.edit) == 0 ||
-        newest.plan->needs_corrections) {
+        stored->revision >= x->q->revision || edit_count_discarded(newest.edit) == 0) {
         return newest;
     }
     char ignored[ERR_MAX];
@@ -165,8 +164,8 @@ static struct edit_candidate choose_revision(const struct preview_context *x,
     trial.q = message_clone(&x->q->base);
     use_stored_revision(trial.q, stored);
     struct edit_candidate older = plan_candidate(&trial, ignored);
-    bool is_better =
-        older.edit != NULL && edit_count_discarded(older.edit) < edit_count_discarded(newest.edit);
+    bool is_better = older.edit != NULL && older.plan->warning == newest.plan->warning &&
+                     edit_count_discarded(older.edit) < edit_count_discarded(newest.edit);
     edit_candidate_free(older);
     sluice__query__free_unpacked(trial.q, NULL);
     if (!is_better) {

@@ -84,29 +84,20 @@ static void remember_created(struct shell_correction *x, const char *name, struc
     json_object_set_new(s->created, planner_lower(x->typing.planner, name), columns);
 }
 
-static bool may_have_text_types(const struct sql_session *s)
-{
-    bool found = s->created != NULL;
-    for (size_t i = 0; i < s->streams.n_tables; i++) {
-        found |= s->streams.tables[i]->used && s->streams.tables[i]->decoding != NULL;
-    }
-    return found;
-}
-
 char *rewrite_correct(struct sql_session *s, const char *statement, struct script_piece query,
                       const char *text, bool keeps_positions, char err[ERR_MAX])
 {
     char ignored[ERR_MAX], name[SCRIPT_NAME_MAX], *result = NULL;
     bool creates = rewrite_find_created(statement, query.p, name);
-    if (!creates && !may_have_text_types(s) && !typing_may_correct_stars(text)) {
-        return xstrdup(statement);
-    }
     struct plan plan = {.version = 2};
     struct planner *p = xcalloc(1, sizeof *p);
     *p = (struct planner){.duckdb = s->duckdb, .text = statement, .plan = &plan, .err = ignored};
-    struct shell_correction x = {
-        .typing = {.planner = p, .find_table = find_table, .corrects = true, .rewrites = true},
-        .session = s};
+    struct shell_correction x = {.typing = {.planner = p,
+                                            .find_table = find_table,
+                                            .corrects = true,
+                                            .rewrites = true,
+                                            .guards_all_stars = true},
+                                 .session = s};
     json_t *node = planner_parse(p, text, NULL);
     if (node != NULL) {
         const struct typed_row row = typing_visit(&x.typing, node);

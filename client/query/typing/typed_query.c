@@ -447,33 +447,47 @@ bool typed_query_make(struct duckdb *d, const Sluice__Query *q, const char *corr
 
 /* ---- the correcting pass ---- */
 
-static bool may_need_corrections(const Sluice__Query *q)
+static const char pattern_warning[] =
+    "the fields that a star or COLUMNS leaves out are still written, inside the column data: "
+    "update the query, and list its columns";
+
+/* Runs the pass with the rules of revision 2, or with those of revision 3. */
+static struct query_typing *correct_statements(struct duckdb *d, const Sluice__Query *q,
+                                               const char *text, bool guards_all_stars)
 {
-    bool found = typing_may_correct_stars(q->text);
-    for (size_t i = 0; i < q->n_inputs; i++) {
-        for (size_t k = 0; k < q->inputs[i]->n_columns; k++) {
-            const Sluice__QueryColumn *c = q->inputs[i]->columns[k];
-            found |= c->from_schema && c->sample[0] != '\0';
-        }
+    struct query_typing *x = open_typing(d, q, xstrdup(text));
+    x->typing.corrects = x->typing.rewrites = true;
+    x->typing.guards_all_stars = guards_all_stars;
+    if (parse_statements(x)) {
+        visit_statements(x);
+        typing_correct_stars(&x->typing);
     }
-    return found && q->dialect == SLUICE__QUERY__DIALECT__SLUICE;
+    return x;
+}
+
+/* Returns the warning for a query that lacks corrections of later revisions, or NULL. `own` is the
+ * pass with the rules of revision 2. */
+static const char *find_warning(const struct typing *own, const Sluice__Query *q, const char *text)
+{
+    if (q->revision < 2 && own->fault != NULL) {
+        return own->fault;
+    }
+    struct query_typing *newest = correct_statements(own->planner->duckdb, q, text, true);
+    bool leaks = newest->typing.n_leaks > own->n_leaks;
+    close_typing(newest);
+    return leaks ? pattern_warning : NULL;
 }
 
 bool typed_query_correct(struct duckdb *d, const Sluice__Query *q, struct corrected_query *out,
                          char err[ERR_MAX])
 {
     *out = (struct corrected_query){0};
-    char *text = may_need_corrections(q) ? translate_query(q) : NULL;
+    char *text = q->dialect == SLUICE__QUERY__DIALECT__SLUICE ? translate_query(q) : NULL;
     if (text == NULL) {
         return true;
     }
-    struct query_typing *x = open_typing(d, q, text);
-    x->typing.corrects = x->typing.rewrites = true;
-    if (parse_statements(x)) {
-        visit_statements(x);
-        typing_correct_stars(&x->typing);
-    }
-    out->fault = x->typing.fault;
+    struct query_typing *x = correct_statements(d, q, text, q->revision >= 3);
+    out->warning = q->revision < 3 ? find_warning(&x->typing, q, text) : NULL;
     bool ok = q->revision < 2 || !is_rewritten(x) || print_statements(x, &out->text);
     if (!ok) {
         err_set(err, "DuckDB cannot print this query: %s", x->planner.duckdb_error);
@@ -481,6 +495,7 @@ bool typed_query_correct(struct duckdb *d, const Sluice__Query *q, struct correc
         out->text = NULL;
     }
     close_typing(x);
+    free(text);
     return ok;
 }
 

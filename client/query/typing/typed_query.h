@@ -16,8 +16,8 @@ struct typed_query {
 };
 
 struct corrected_query {
-    char *text;        /* as in typed_query; NULL if nothing changes, or the revision is below 2 */
-    const char *fault; /* what the SQL does without the corrections, as a static string; or NULL */
+    char *text; /* as in typed_query; NULL if nothing changes, or the revision is below 2 */
+    const char *warning; /* how the revision misreads the SQL, as a static string; or NULL */
 };
 
 /* Runs the correcting pass. Returns false and fills err if its result cannot be printed. Otherwise

@@ -80,7 +80,9 @@ struct typing {
     bool compares_other_fields; /* DISTINCT keeps them */
     /* This is the correcting pass, in which `rewrites` is set and no column has a field. */
     bool corrects;
+    bool guards_all_stars; /* any star that leaves something out omits `data` (revision 3) */
     unsigned n_records;
+    unsigned n_leaks; /* the uses of columns that would reveal fields without the corrections */
     struct star_omission *omissions;
     const char *fault; /* what the SQL would do without the corrections, or NULL */
 };
@@ -90,8 +92,6 @@ struct typed_row typing_visit(struct typing *t, json_t *node);
 
 /* ---- the correcting pass (typing_stars.c) ---- */
 
-/* Returns false if the SQL certainly has no star to correct. */
-bool typing_may_correct_stars(const char *sql);
 /* Appends a stream's n columns and the built-in ones to an empty row. `names` has their names in
  * SQL, or is NULL if they have their own. */
 void typing_list_record(struct typing *t, Sluice__QueryColumn *const *columns, size_t n,

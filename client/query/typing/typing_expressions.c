@@ -5,11 +5,6 @@
 
 #include "client/query/typing/typing_impl.h"
 
-static json_t *get_child(json_t *e, size_t index)
-{
-    return json_array_get(json_object_get(e, "children"), index);
-}
-
 /* ---- paths ---- */
 
 /* Makes the operand, whose base is set, one of its nested fields. */
@@ -465,9 +460,13 @@ static struct typed_value evaluate_computed(const struct typing_scope *s, json_t
     if (tree_is(e, "STAR") || tree_is(e, "POSITIONAL_REFERENCE")) {
         typing_mark_row(&s->columns, USE_UNKNOWN);
     }
-    if (s->typing->corrects && tree_is(e, "STAR") && !json_is_object(json_object_get(e, "expr"))) {
+    if (s->typing->corrects && tree_is(e, "STAR") && e != s->expanded_star &&
+        (s->typing->guards_all_stars || !json_is_object(json_object_get(e, "expr")))) {
         struct typed_row row = {0};
         typing_expand_star(s, e, &row);
+        if (s->keeps_positions) {
+            typing_keep_positions(&row);
+        }
         typing_drop_omitted(s->typing, &row);
         return (struct typed_value){0};
     }

@@ -12,6 +12,8 @@ struct typing_scope {
     const struct typed_row *aliases; /* the select list so far, or NULL */
     bool aliases_compete;            /* in this clause, an alias may hide a column */
     bool is_distinct;                /* its SELECT has DISTINCT without ON */
+    const json_t *expanded_star;     /* of the current select item, or NULL */
+    bool keeps_positions;            /* its further stars make omitted columns NULL */
     const char *cte_name;            /* the scope only defines this name, with `cte` */
     struct typed_row cte;
 };
@@ -24,6 +26,17 @@ struct operand {
     json_t *base;
     const char *path;
 };
+
+static inline json_t *get_child(json_t *e, size_t index)
+{
+    return json_array_get(json_object_get(e, "children"), index);
+}
+
+/* Returns the text of a string constant, or "". */
+static inline const char *get_constant_text(json_t *e)
+{
+    return tree_is(e, "CONSTANT") ? tree_text(json_object_get(e, "value"), "value") : "";
+}
 
 /* ---- typing_select.c ---- */
 
@@ -58,7 +71,7 @@ struct typed_value typing_visit_call(const struct typing_scope *s, json_t *e);
 
 /* ---- typing_stars.c ---- */
 
-/* Appends the columns of a star. */
+/* Appends the columns of a star or a pattern. */
 void typing_expand_star(const struct typing_scope *s, json_t *star, struct typed_row *out);
 /* Makes the stars of subqueries keep a column, because it is read by name. */
 void typing_keep_column(const struct typed_column *c);
@@ -67,6 +80,22 @@ const struct typed_row *typing_find_members(const struct typing_scope *s, json_t
 /* Makes both sides of a set operation omit the same positions. They must be equally long. */
 void typing_align_omissions(struct typing *t, json_t *node, struct typed_row *left,
                             struct typed_row *right);
+
+/* ---- typing_patterns.c ---- */
+
+/* Returns the star in a pattern, or NULL if e is no pattern. */
+json_t *typing_find_pattern_star(json_t *e);
+/* Removes the columns that the pattern does not match. Leaves the row as it is if DuckDB cannot
+ * apply the pattern to it. */
+void typing_apply_pattern(struct typing *t, json_t *pattern, struct typed_row *row);
+/* Returns true if the pattern is the column's name, or a literal list that has it. */
+bool typing_pattern_names(json_t *pattern, const char *name);
+/* Changes the pattern so that it omits a column. With as_null, a regular expression in COLUMNS
+ * yields NULL for it instead. */
+void typing_omit_from_pattern(struct typing *t, json_t *pattern, const char *name, bool as_null);
+/* Visits a select item that has a pattern or COLUMNS, and appends a column for each match. Returns
+ * false, and does nothing, for other items. */
+bool typing_visit_pattern_item(const struct typing_scope *s, json_t *item, struct typed_row *out);
 
 /* ---- text_types.c; these do nothing to values without a text type ---- */
 

@@ -132,11 +132,6 @@ static void visit_stream_arguments(const struct typing_scope *s, json_t *from, c
     }
 }
 
-static const char *get_constant_text(json_t *e)
-{
-    return tree_is(e, "CONSTANT") ? tree_text(json_object_get(e, "value"), "value") : "";
-}
-
 /* Returns the columns of query_table(), whose argument is a name or a list of names. */
 static struct typed_row find_named_tables(const struct typing_scope *s, json_t *e)
 {
@@ -325,6 +320,9 @@ static void visit_items(const struct typing_scope *s, json_t *select, struct typ
     json_t *e;
     json_array_foreach(json_object_get(select, "select_list"), i, e)
     {
+        if (s->typing->guards_all_stars && typing_visit_pattern_item(s, e, out)) {
+            continue;
+        }
         bool is_followed = s->typing->corrects
                                ? !json_is_object(json_object_get(e, "expr"))
                                : !json_is_true(json_object_get(e, "columns")) &&

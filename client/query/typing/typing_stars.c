@@ -1,5 +1,5 @@
 /* typing_stars.c: expands stars, and finds the built-in columns that would defeat their EXCLUDE,
- * REPLACE or DISTINCT.
+ * REPLACE, pattern or DISTINCT.
  *
  * Such a column stays in the star's row, with an *omission*. If an enclosing query reads it by
  * name, the star keeps it, and the stars of that query omit it instead. */
@@ -21,8 +21,9 @@ struct star_omission {
     struct star_omission *next;
     struct star_omission *inner; /* of the same column, by a subquery's star */
     struct star_omission *peer;  /* of the same position, in the next side of a set operation */
-    json_t *star;
-    const char *table, *name; /* the table is "" if the name is sufficient */
+    json_t *star;                /* or a pattern */
+    const char *table, *name;    /* the table is "" if the name is sufficient */
+    bool is_pattern;
     bool hides_fields;
     bool is_in_from; /* the star's query is complete, and another one reads it */
     bool is_kept;
@@ -77,17 +78,6 @@ void typing_list_record(struct typing *t, Sluice__QueryColumn *const *columns, s
 }
 
 /* ---- what a star says ---- */
-
-bool typing_may_correct_stars(const char *sql)
-{
-    bool has_star = false, has_word = false;
-    for (struct script_token t; script_next(&sql, &t) && t.kind != SCRIPT_END;) {
-        has_star |= memchr(t.p, '*', t.n) != NULL;
-        has_word |= script_is(&t, "exclude") || script_is(&t, "except") ||
-                    script_is(&t, "replace") || script_is(&t, "distinct") || script_is(&t, "query");
-    }
-    return has_star && has_word;
-}
 
 static bool is_excluded(json_t *star, const struct typed_column *c)
 {
@@ -166,6 +156,29 @@ static struct star_effect find_effect(const struct typed_row *row, json_t *star,
     return effect;
 }
 
+static bool removes_columns(json_t *star)
+{
+    return json_array_size(json_object_get(star, "exclude_list")) > 0 ||
+           json_array_size(json_object_get(star, "qualified_exclude_list")) > 0 ||
+           json_array_size(json_object_get(star, "replace_list")) > 0;
+}
+
+static struct star_omission *add_omission(struct typing *t, json_t *star,
+                                          const struct typed_column *c, bool leaks)
+{
+    struct star_omission *o = planner_own(t->planner, xmalloc(sizeof *o));
+    *o = (struct star_omission){.next = t->omissions,
+                                .inner = c->omission,
+                                .star = planner_own_tree(t->planner, json_incref(star)),
+                                .table = "",
+                                .name = c->name,
+                                .hides_fields =
+                                    leaks || (c->omission != NULL && c->omission->hides_fields)};
+    t->omissions = o;
+    t->n_changes++;
+    return o;
+}
+
 /* Returns the star's omission of a built-in column, or NULL if it passes the column on. */
 static struct star_omission *omit_column(const struct typing_scope *s, json_t *star,
                                          const struct typed_column *c)
@@ -175,20 +188,16 @@ static struct star_omission *omit_column(const struct typing_scope *s, json_t *s
     bool leaks = c->role == ROLE_DATA && effect.hides_fields;
     bool differs =
         s->is_distinct && effect.has_sequence && (c->role != ROLE_DATA || effect.has_fields);
-    if (!leaks && !differs && c->omission == NULL) {
+    /* If the records have no fields, `data` is all that they contain. */
+    bool may_leak =
+        t->guards_all_stars && c->role == ROLE_DATA && effect.has_fields && removes_columns(star);
+    if (!leaks && !may_leak && !differs && c->omission == NULL) {
         return NULL;
     }
-    bool is_ambiguous = effect.n_same_name > 1 && tree_text(star, "relation_name")[0] == '\0';
-    struct star_omission *o = planner_own(t->planner, xmalloc(sizeof *o));
-    *o = (struct star_omission){.next = t->omissions,
-                                .inner = c->omission,
-                                .star = planner_own_tree(t->planner, json_incref(star)),
-                                .table = is_ambiguous ? c->table : "",
-                                .name = c->name,
-                                .hides_fields =
-                                    leaks || (c->omission != NULL && c->omission->hides_fields)};
-    t->omissions = o;
-    t->n_changes++;
+    struct star_omission *o = add_omission(t, star, c, leaks);
+    if (effect.n_same_name > 1 && tree_text(star, "relation_name")[0] == '\0') {
+        o->table = c->table;
+    }
     t->fault = differs && t->fault == NULL ? distinct_fault : t->fault;
     return o;
 }
@@ -214,6 +223,7 @@ void typing_drop_omitted(struct typing *t, struct typed_row *row)
             row->v[n++] = row->v[i];
         } else if (row->v[i].omission->hides_fields) {
             t->fault = leak_fault;
+            t->n_leaks++;
         }
     }
     row->n = n;
@@ -253,6 +263,10 @@ void typing_correct_stars(struct typing *t)
         const struct typed_column c = {.table = o->table, .name = o->name};
         bool is_absent = o->inner != NULL && !o->inner->is_kept && !o->inner->is_null;
         if (o->is_kept || is_absent || is_excluded(o->star, &c)) {
+            continue;
+        }
+        if (o->is_pattern) {
+            typing_omit_from_pattern(t, o->star, o->name, o->is_null);
             continue;
         }
         bool is_qualified = o->table[0] != '\0';
@@ -399,22 +413,63 @@ static void add_star_column(const struct typing_scope *s, json_t *star, struct t
     }
 }
 
-static void expand_struct(const struct typing_scope *s, json_t *star, struct typed_row *out)
+/* Returns the members of the struct that a star's qualifier names, if there is one. */
+static struct typed_row list_members(const struct typing_scope *s, json_t *star)
 {
     const struct typed_column *whole =
         typing_find_column(&s->columns, NULL, tree_text(star, "relation_name"));
-    struct typing_scope inner = {.typing = s->typing, .is_distinct = s->is_distinct};
+    struct typed_row row = {0};
     for (size_t i = 0; whole != NULL && whole->members != NULL && i < whole->members->n; i++) {
-        typing_add_column(s->typing, &inner.columns, &whole->members->v[i]);
-        inner.columns.v[i].table = whole->name;
+        typing_add_column(s->typing, &row, &whole->members->v[i]);
+        row.v[i].table = whole->name;
     }
+    return row;
+}
+
+static void expand_struct(const struct typing_scope *s, json_t *star, struct typed_row *out)
+{
+    const struct typing_scope inner = {
+        .typing = s->typing, .is_distinct = s->is_distinct, .columns = list_members(s, star)};
     for (size_t i = 0; i < inner.columns.n; i++) {
         add_star_column(&inner, star, inner.columns.v[i], out);
     }
 }
 
+/* A pattern omits `data` even if it matches all known fields, because later records may have
+ * others. DuckDB applies patterns to names, so the omissions have no table. */
+static void expand_pattern(const struct typing_scope *s, json_t *pattern, struct typed_row *out)
+{
+    struct typing *t = s->typing;
+    json_t *star = typing_find_pattern_star(pattern);
+    const char *table = tree_text(star, "relation_name");
+    struct typed_row row = {0};
+    for (const struct typed_column *c = s->columns.v; c < s->columns.v + s->columns.n; c++) {
+        if (table[0] != '\0' ? strcasecmp(table, c->table) == 0 : !c->is_hidden) {
+            typing_add_column(t, &row, c);
+        }
+    }
+    row = row.n > 0 ? row : list_members(s, star);
+    typing_apply_pattern(t, pattern, &row);
+    for (size_t i = 0; i < row.n; i++) {
+        struct typed_column c = row.v[i];
+        if (typing_pattern_names(pattern, c.name)) {
+            typing_keep_column(&c);
+            c.omission = NULL;
+        } else if (c.role == ROLE_DATA || c.omission != NULL) {
+            c.omission = add_omission(t, pattern, &c, c.role == ROLE_DATA);
+            c.omission->is_pattern = true;
+        }
+        c.is_hidden = false;
+        typing_add_column(t, out, &c);
+    }
+}
+
 void typing_expand_star(const struct typing_scope *s, json_t *star, struct typed_row *out)
 {
+    if (typing_find_pattern_star(star) != NULL) {
+        expand_pattern(s, star, out);
+        return;
+    }
     size_t start = out->n, i;
     json_t *e;
     for (i = 0; i < s->columns.n; i++) {

@@ -11,6 +11,7 @@ const LEVEL_QUERIES = 9; // feature levels of the cluster
 const LEVEL_ENGINE_2 = 10;
 const LEVEL_REVISION_1 = 15;
 const LEVEL_REVISION_2 = 16;
+const LEVEL_REVISION_3 = 17;
 
 interface Target {
   stream?: string;
@@ -161,7 +162,7 @@ export async function planQuery(
   query.engine = chooseEngine(engine, level);
   if (query.text !== stored?.query?.text || stored.query.engine === 0) {
     const lacks = (needed: number) => level >= LEVEL_QUERIES && level < needed;
-    const newest = lacks(LEVEL_REVISION_2) ? 1 : 2;
+    const newest = lacks(LEVEL_REVISION_2) ? 1 : lacks(LEVEL_REVISION_3) ? 2 : 3;
     query.revision = query.engine === 0 || lacks(LEVEL_REVISION_1) ? 0 : newest;
   }
   const plan = await requestPlan(query, stored, emptyStreams);
