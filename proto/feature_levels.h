@@ -138,6 +138,8 @@ enum {
     QUERY_SNAPSHOT_LEVEL = 16,
     SCALING_LIMITS_LEVEL = 16,
 
+    FEATURE_LEVEL_CONNECTION_GRANTS = 17,
+    FEATURE_LEVEL_KEY_CREATORS = 17,
     FEATURE_LEVEL_NEAR_BOUNDARIES = 17, /* see reshard_is_even() */
     /* Groups store when they began to read a topic, and their coordinators serve ListOffsets. */
     FEATURE_LEVEL_KAFKA_GROUP_STARTS = 17,
