@@ -21,6 +21,7 @@
 #include "proto/error.h"
 #include "proto/util/keepalive.h"
 #include "proto/util/progress.h"
+#include "proto/util/secret_mask.h"
 #include "proto/util/str.h"
 #include "proto/util/strbuf.h"
 #include "proto/version.h"
@@ -148,6 +149,7 @@ int remote_open(const struct remote_options *o, struct remote **out, const char 
         .secret = copy_option(o->secret),
         .session_token = copy_option(o->session_token),
         .authorization = copy_option(o->authorization),
+        .masked = copy_option(o->masked),
         .region = copy_option(o->region != NULL && o->region[0] != '\0' ? o->region : "us-east-1"),
         .service = copy_option(o->service),
         .ca = copy_option(o->ca),
@@ -188,7 +190,8 @@ void remote_close(struct remote *r)
     for (unsigned i = 0; i < r->n_idle; i++) {
         curl_easy_cleanup(r->idle[i]);
     }
-    const char *const secrets[] = {r->o.secret, r->o.session_token, r->o.authorization};
+    const char *const secrets[] = {r->o.secret, r->o.session_token, r->o.authorization,
+                                   r->o.masked};
     for (size_t i = 0; i < ARRAY_LEN(secrets); i++) {
         str_free_secret((char *)(uintptr_t)secrets[i]);
     }
@@ -532,7 +535,7 @@ __attribute__((format(printf, 3, 4))) static int fail_call(struct remote_respons
 
 /* Writes the message for a libcurl error to the response. Returns the matching SLUICE_E_ code. */
 static int map_curl_error(struct remote *r, CURL *c, CURLcode code,
-                          const struct remote_transfer *call, const char *error)
+                          const struct remote_transfer *call, char *error)
 {
     struct remote_response *a = call->builder.a;
     curl_off_t begun = 0;
@@ -573,6 +576,7 @@ static int map_curl_error(struct remote *r, CURL *c, CURLcode code,
         return fail_call(a, SLUICE_E_NO_CONNECTION,
                          "%s: the connection closed before the response was complete", r->origin);
     default:
+        remote_mask_secrets(r, call->q, error, strlen(error)); /* it may quote the response */
         return fail_call(a, SLUICE_E_NO_CONNECTION, "%s: %.150s", r->origin,
                          error[0] != '\0' ? error : curl_easy_strerror(code));
     }
@@ -631,6 +635,38 @@ static int send_and_wait(struct remote *r, CURL *c, const struct remote_request 
     return status;
 }
 
+/* Returns the credentials of an Authorization header, without their scheme. `value` may be NULL. */
+static const char *skip_scheme(const char *value)
+{
+    const char *space = value != NULL ? strchr(value, ' ') : NULL;
+    return space != NULL ? space + 1 : value;
+}
+
+size_t remote_mask_secrets(const struct remote *r, const struct remote_request *q, char *text,
+                           size_t len)
+{
+    if (r->o.service == NULL && r->o.user != NULL && r->o.secret != NULL) {
+        /* The pair can be recognized even if the password alone is too short. */
+        struct strbuf pair = {0};
+        strbuf_printf(&pair, "%s:%s", r->o.user, r->o.secret);
+        len = strlen(r->o.secret) < SECRET_MASK_MIN ? secret_mask(text, len, pair.data) : len;
+        str_free_secret(pair.data);
+    }
+    const struct remote_key key = q != NULL && q->key != NULL ? *q->key : (struct remote_key){0};
+    const char *const secrets[] = {r->o.masked,        r->o.secret,
+                                   r->o.session_token, skip_scheme(r->o.authorization),
+                                   key.secret,         key.session_token};
+    for (size_t i = 0; i < ARRAY_LEN(secrets); i++) {
+        len = secret_mask(text, len, secrets[i]);
+    }
+    for (size_t i = 0; q != NULL && i < q->n_headers; i++) {
+        if (strcasecmp(q->headers[i].name, "authorization") == 0) {
+            len = secret_mask(text, len, skip_scheme(q->headers[i].value));
+        }
+    }
+    return len;
+}
+
 int remote_call(struct remote *r, const struct remote_request *q, struct remote_response *a)
 {
     *a = (struct remote_response){0};
@@ -647,5 +683,8 @@ int remote_call(struct remote *r, const struct remote_request *q, struct remote_
     }
     int status = send_and_wait(r, c, q, a);
     release_connection(r, c);
+    if (status == 0 && a->status / 100 != 2) {
+        a->body_len = remote_mask_secrets(r, q, (char *)a->body, a->body_len);
+    }
     return status;
 }

@@ -26,6 +26,7 @@ struct remote_options {
     const char *user, *secret;
     const char *session_token; /* of a temporary SigV4 key */
     const char *authorization; /* value of the Authorization header, instead of `user` */
+    const char *masked;        /* a further secret, which requests carry in a header or body */
     bool key_per_request;      /* each signed request has a `key`, so `user` is not needed */
     const char *region;        /* SigV4 region; default us-east-1 */
     const char *service; /* SigV4 service name, such as "s3"; if unset, requests are not signed */
@@ -108,12 +109,16 @@ struct remote_response {
 };
 /* Sends a request and waits for the response. The caller must call remote_response_free() in all
  * cases. Never retries, except when the server closes a reused idle connection before it sends
- * anything.
+ * anything. Unless the status is 2xx, remote_mask_secrets() is applied to the body.
  *
  * Returns 0 if a response arrived, whatever its status. Otherwise returns SLUICE_E_TIMEOUT,
  * _NO_CONNECTION, _TOO_LARGE, _UNAUTHENTICATED (TLS failure), _SHUTTING_DOWN (cancelled) or
  * _INVALID (the subdomain, path, query or a header has characters that would alter the request). */
 int remote_call(struct remote *r, const struct remote_request *q, struct remote_response *a);
+/* Masks the credentials of the remote and of `q`, which may be NULL, in text from the server. Returns
+ * the new length, as secret_mask() does. */
+size_t remote_mask_secrets(const struct remote *r, const struct remote_request *q, char *text,
+                           size_t len);
 void remote_response_free(struct remote_response *a);
 /* Returns the value of the response header `name` (in lower case), or NULL if it is absent. The
  * value is not NUL-terminated; *len is its length. */

@@ -196,6 +196,7 @@ struct remote_options sink_remote_options(const Sluice__Connection *c)
     return (struct remote_options){.address = c->address,
                                    .user = c->user,
                                    .secret = c->secret,
+                                   .masked = c->secret,
                                    .region = c->region,
                                    .ca = c->ca,
                                    .no_verify = c->tls == SLUICE__CONNECTION__TLS__NO_VERIFY};

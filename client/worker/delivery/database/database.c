@@ -17,6 +17,7 @@
 #include "proto/base.h"
 #include "proto/connection.h"
 #include "proto/util/err.h"
+#include "proto/util/secret_mask.h"
 #include "proto/util/str.h"
 
 enum {
@@ -128,12 +129,21 @@ struct database *database_open(const Sluice__Connection *c, char reason[ERR_MAX]
 
 /* ---- waiting ---- */
 
+/* A server may repeat the password. Masking one that equals a public name would reveal it. */
+static void mask_password(const struct database *d, char *message)
+{
+    if (strcmp(d->password, d->user) != 0 && strcmp(d->password, d->name) != 0) {
+        secret_mask(message, strlen(message), d->password);
+    }
+}
+
 static void set_error(struct database_session *u, const char *what)
 {
     /* keep the first line only; libpq adds hints on further lines */
     size_t n = strcspn(what, "\n");
     snprintf(u->error, sizeof u->error, "%s:%s/%s: %.*s", u->database->host, u->database->port,
              u->database->name, (int)min_u64(n, 200), what);
+    mask_password(u->database, u->error);
 }
 
 static void mark_connection_lost(struct database_session *u, const char *what)
@@ -320,6 +330,7 @@ static void set_server_error(struct database_session *u, const PGresult *r)
     snprintf(u->error, sizeof u->error, "%s%s%s",
              message != NULL ? message : PQresultErrorMessage(r), detail != NULL ? ": " : "",
              detail != NULL ? detail : "");
+    mask_password(u->database, u->error);
     u->lost = u->lost || state == NULL;
 }
 

@@ -397,10 +397,11 @@ static void on_item_result(void *user, size_t i, const struct bulk_item *item)
         set_result(w, a, SINK_DROPPED, "Dropped", "an ingest pipeline dropped the document");
     } else {
         const char *type = item->type[0] != '\0' ? item->type : "HTTP";
+        char *reason = (char *)(uintptr_t)format_item_error(w->b, item);
+        remote_mask_secrets(w->target->remote, NULL, reason, strlen(reason));
         set_result(w, a, result == BULK_BAD_DOCUMENT ? SINK_REFUSED : SINK_RETRY,
                    sink_format_message(w->b, "%d %.63s", item->status, type),
-                   item->reason[0] != '\0' ? format_item_error(w->b, item)
-                                           : "the server did not confirm the document");
+                   item->reason[0] != '\0' ? reason : "the server did not confirm the document");
     }
 }
 

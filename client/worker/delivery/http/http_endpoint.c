@@ -11,13 +11,11 @@
 #include "proto/base.h"
 #include "proto/crypt.h"
 #include "proto/error.h"
+#include "proto/util/secret_mask.h"
 #include "proto/util/str.h"
 #include "proto/util/strbuf.h"
 
-enum {
-    QUOTED_BYTES_MAX = 200,
-    MASKED_BYTES_MIN = 6 /* masking anything shorter would garble ordinary words */
-};
+enum { QUOTED_BYTES_MAX = 200, SEARCHED_BYTES_MAX = 16 << 10 };
 
 bool http_endpoint_open(struct http_endpoint *e, const Sluice__Connection *c, bool basic,
                         char err[ERR_MAX])
@@ -119,13 +117,13 @@ uint8_t *http_endpoint_gzip(const void *body, size_t *len)
     return compressed;
 }
 
-/* Returns the length of the secret with which `text` begins, or 0. */
+/* Returns the length of the address's path or query with which `text` begins, or 0. */
 static size_t match_secret(const struct http_endpoint *e, const char *text)
 {
-    const char *const secrets[] = {e->secret, e->path, e->query};
+    const char *const secrets[] = {e->path, e->query};
     for (size_t i = 0; i < ARRAY_LEN(secrets); i++) {
         size_t len = strlen(secrets[i]);
-        if (len >= MASKED_BYTES_MIN && strncmp(text, secrets[i], len) == 0) {
+        if (len >= SECRET_MASK_MIN && strncmp(text, secrets[i], len) == 0) {
             return len;
         }
     }
@@ -137,7 +135,10 @@ const char *http_endpoint_quote(const struct http_endpoint *e, struct sink_batch
 {
     char quoted[QUOTED_BYTES_MAX + 1];
     struct strbuf out = strbuf_fixed(quoted, sizeof quoted);
-    while (*text != '\0' && out.dropped == 0) {
+    char masked[SEARCHED_BYTES_MAX];
+    snprintf(masked, sizeof masked, "%.*s", (int)sizeof masked - 1, text);
+    remote_mask_secrets(e->remote, NULL, masked, strlen(masked));
+    for (text = masked; *text != '\0' && out.dropped == 0;) {
         size_t secret_len = match_secret(e, text);
         strbuf_add(&out, secret_len > 0 ? "***" : text, secret_len > 0 ? 3 : 1);
         text += max_u64(secret_len, 1);

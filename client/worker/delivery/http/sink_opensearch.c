@@ -127,6 +127,7 @@ static int get_json(struct remote *remote, const char *path, const char *query,
                                      .cancel = cancel};
     struct remote_response a;
     int status = remote_call(remote, &q, &a) == 0 ? a.status : 0;
+    a.body_len = remote_mask_secrets(remote, &q, (char *)a.body, a.body_len);
     *body = status != 0 ? json_loadb((const char *)a.body, a.body_len, 0, NULL) : NULL;
     if (status == 0) {
         err_set(message, "%s", a.error);
