@@ -5,6 +5,7 @@
  * reconciler_jobs.c creates and deletes the jobs' hidden streams to match the objects. */
 #include "proto/feature_levels.h"
 #include "server/control/jobs/job_binding.h"
+#include "server/control/jobs/job_connections.h"
 #include "server/control/controller_pools.h"
 #include "server/control/jobs/job_recipients.h"
 #include "server/control/jobs/job_releases.h"
@@ -170,7 +171,14 @@ static int encode_job_as_owner(struct job_change *x, const Sluice__JobInfo *befo
     const struct access_object *pending = x->own.changed ? &x->own.object : NULL;
     code = job_can_run(x->call, x->m->account, &next, pending, x->err);
     code = code == SLUICE_E_OK ? seal_tables(x, &next) : code;
-    return code == SLUICE_E_OK ? encode_job(x, next) : code;
+    if (code == SLUICE_E_OK) {
+        const struct rights r = call_rights(x->call);
+        const struct caller *by = &x->call->caller;
+        job_connections_grant(&r, by->kind == CALLER_USER ? by : NULL, x->m->account, &next);
+        code = encode_job(x, next);
+        sluice__connection_grants__free_unpacked(binding.owner.grants, NULL);
+    }
+    return code;
 }
 
 /* Returns the record timestamp that a start position of LATEST means now. */

@@ -4,21 +4,38 @@
 #include "server/control/jobs/jobs_impl.h"
 
 #include "proto/jobs/destination.h"
+#include "proto/message.h"
 #include "proto/util/err.h"
+#include "proto/util/str.h"
 #include "server/state/access_state.h"
 
 #define USE "sluice:UseConnection"
 #define SHARE "sluice:ShareConnectionSecret"
 
+enum { GRANTED_NAMES_MAX = 2 * JOB_NEEDS_MAX };
+
+static bool grants_use(const Sluice__ConnectionGrants *g, const char *name)
+{
+    return g != NULL && str_in_list(name, (const char *const *)g->names, g->n_names);
+}
+
+/* The grant ends when either connection changes, so that it covers no other server or secret. */
+static bool grants_sharing(const Sluice__ConnectionGrants *g, const Sluice__Connection *server,
+                           const Sluice__Connection *staging)
+{
+    return g != NULL && g->server_version != 0 && g->server_version == server->updated_ms &&
+           g->staging_version == staging->updated_ms;
+}
+
 /* Roles written for AWS have no sluice: actions. A job with a role may therefore use a connection
- * that its owner was allowed to name, or an unnamed one that its owner may use now. */
+ * that its owner was allowed to name, or an unnamed one that its owner has granted or may use now. */
 static bool is_granted_by_owner(const struct call *call, const Sluice__JobInfo *job,
                                 const char *account, const char *name)
 {
     const struct rights r = call_rights(call);
     struct caller owner;
     return job_binding_acts(call, job) &&
-           (job_refers_to(job, JOB_USES_CONNECTION, name) ||
+           (job_refers_to(job, JOB_USES_CONNECTION, name) || grants_use(job->owner->grants, name) ||
             (job_binding_find_owner(call, job, &owner) &&
              rights_on_connection(&r, &owner, USE, account, name, NULL) == SLUICE_E_OK));
 }
@@ -53,6 +70,14 @@ static bool has_same_author(const Sluice__Connection *a, const Sluice__Connectio
            strcmp(a->author->user, b->author->user) == 0;
 }
 
+static bool author_may_share(const struct rights *r, struct caller user,
+                             const Sluice__Connection *server, const Sluice__Connection *staging)
+{
+    return server->author != NULL && server->author->kind == CALLER_USER &&
+           access_by_name(r->access, server->author->account, server->author->user, &user) == 0 &&
+           is_allowed(r, &user, SHARE, staging);
+}
+
 /* Redshift's COPY statement carries the staging connection's secret key to the Redshift server.
  * The user who chose that server can therefore read the key, and must be entitled to it. */
 static int authorize_staging(const struct call *call, const Sluice__Connection *server,
@@ -64,10 +89,7 @@ static int authorize_staging(const struct call *call, const Sluice__Connection *
     if (caller_may_all(&user) || has_same_author(server, staging)) {
         allowed = true;
     } else if (server->author != NULL) {
-        allowed =
-            server->author->kind == CALLER_USER &&
-            access_by_name(r.access, server->author->account, server->author->user, &user) == 0 &&
-            is_allowed(&r, &user, SHARE, staging);
+        allowed = author_may_share(&r, user, server, staging);
     } else { /* the author is unknown, so assume the job's owner if that is possible at all */
         allowed = is_allowed(&r, &user, SHARE, staging) ||
                   !(is_allowed(&r, &user, "sluice:CreateConnection", server) ||
@@ -136,9 +158,57 @@ int job_connections_open(const struct call *call, Sluice__JobInfo *job,
     if (code == SLUICE_E_OK && job_get_destination(job) != NULL &&
         delivery_sends_staging_key(job->delivery)) {
         sluice_assert(out->n >= 2); /* the destination, then the staging store */
-        code = authorize_staging(call, out->v[0], out->v[1], err);
+        bool granted =
+            job_binding_acts(call, job) && grants_sharing(job->owner->grants, out->v[0], out->v[1]);
+        code = granted ? SLUICE_E_OK : authorize_staging(call, out->v[0], out->v[1], err);
     }
     return code;
+}
+
+static Sluice__Connection *read_needed(const struct cluster_map *map, const char *account,
+                                       const Sluice__JobInfo *job, const struct job_need *need)
+{
+    const struct access_object *o = connection_find_for_job(map, account, job, need);
+    int code;
+    return o != NULL ? connection_shown(o, NULL, &code) : NULL;
+}
+
+bool job_connections_grant(const struct rights *r, const struct caller *owner, const char *account,
+                           Sluice__JobInfo *job)
+{
+    if (!job_has_role(job) || r->map->level < FEATURE_LEVEL_CONNECTION_GRANTS) {
+        return false;
+    }
+    const Sluice__ConnectionGrants none = SLUICE__CONNECTION_GRANTS__INIT;
+    Sluice__ConnectionGrants *stored = job->owner->grants;
+    Sluice__ConnectionGrants *g = message_clone(stored != NULL ? &stored->base : &none.base);
+    bool stages = job_get_destination(job) != NULL && delivery_sends_staging_key(job->delivery);
+    bool changed = false;
+    struct job_need needs[JOB_NEEDS_MAX];
+    Sluice__Connection *v[JOB_NEEDS_MAX] = {0};
+    size_t n = job_needs(job, needs);
+    for (size_t i = 0; i < n; i++) {
+        bool unnamed = (*needs[i].name)[0] == '\0';
+        v[i] = unnamed || stages ? read_needed(r->map, account, job, &needs[i]) : NULL;
+        if (unnamed && v[i] != NULL && owner != NULL && g->n_names < GRANTED_NAMES_MAX &&
+            !grants_use(g, v[i]->name) && is_allowed(r, owner, USE, v[i])) {
+            g->names = xrealloc(g->names, (g->n_names + 1) * sizeof *g->names);
+            g->names[g->n_names++] = xstrdup(v[i]->name);
+            changed = true;
+        }
+    }
+    if (stages && v[0] != NULL && v[1] != NULL && !grants_sharing(g, v[0], v[1]) &&
+        author_may_share(r, owner != NULL ? *owner : (struct caller){.secure = true}, v[0], v[1])) {
+        g->server_version = v[0]->updated_ms;
+        g->staging_version = v[1]->updated_ms;
+        changed = true;
+    }
+    for (size_t i = 0; i < n; i++) {
+        sluice__connection__free_unpacked(v[i], NULL);
+    }
+    job->owner->grants = changed ? g : stored;
+    sluice__connection_grants__free_unpacked(changed ? stored : g, NULL);
+    return changed;
 }
 
 void job_connections_free(struct job_connections *c)
@@ -158,9 +228,7 @@ bool job_connections_suit_worker(const struct cluster_map *map, const char *acco
         return true;
     }
     const struct job_need need = {destination->kind, &job->delivery->connection};
-    const struct access_object *o = connection_find_for_job(map, account, job, &need);
-    int code;
-    Sluice__Connection *c = o != NULL ? connection_shown(o, NULL, &code) : NULL;
+    Sluice__Connection *c = read_needed(map, account, job, &need);
     bool suits = c == NULL || c->auth[0] == '\0';
     sluice__connection__free_unpacked(c, NULL);
     return suits;

@@ -27,6 +27,12 @@ struct job_connections_options {
 int job_connections_open(const struct call *call, Sluice__JobInfo *job,
                          const struct job_connections_options *o, struct job_connections *out,
                          char err[ERR_MAX]);
+/* For a job with a role, records in job->owner->grants what would otherwise end when a user leaves:
+ * the unnamed connections that `owner` may use, and that the author of a Redshift connection may
+ * read the staging secret. `owner` is NULL if they have left. The grants are allocated like an
+ * unpacked message. Returns true if it has added any. */
+bool job_connections_grant(const struct rights *r, const struct caller *owner, const char *account,
+                           Sluice__JobInfo *job);
 /* Wipes the secrets and frees the connections. */
 void job_connections_free(struct job_connections *c);
 

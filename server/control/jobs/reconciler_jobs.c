@@ -5,7 +5,9 @@
  *
  * Each step is one entry that follows from the replicated state, so the leader may fail at any
  * point. */
+#include "server/access/job_role.h"
 #include "server/control/jobs/job_adoption.h"
+#include "server/control/jobs/job_connections.h"
 #include "server/control/jobs/job_releases.h"
 #include "server/control/jobs/jobs_impl.h"
 #include "server/control/jobs/own_connection.h"
@@ -114,6 +116,25 @@ static bool seal_plain_tables(struct controller *c, const struct access_object *
                SLUICE_E_OK;
 }
 
+/* Adds the grants of a job that an earlier level stored, or whose connections have changed. Returns
+ * true if it did. */
+static bool update_grants(struct controller *c, const struct access_object *o, Sluice__JobInfo *job)
+{
+    const struct rights r = {.access = c->o.access(c->o.arg),
+                             .map = c->map,
+                             .account = c->settings->account,
+                             .region = c->settings->region,
+                             .now_ms = env_wall_ms(c->o.env)};
+    if (!job_has_role(job) || !job_has_owner(job) || r.access == NULL || c->map->access == NULL ||
+        access_version(r.access) != c->map->access->version) {
+        return false;
+    }
+    struct caller owner = {.kind = CALLER_USER, .secure = true};
+    bool active = job_role_resolve_owner(r.access, job, &owner);
+    return job_connections_grant(&r, active ? &owner : NULL, o->account, job) &&
+           sluice__job_info__get_packed_size(job) <= access_body_max(ACCESS_JOB, o->name);
+}
+
 static void reconcile_job(struct controller *c, const struct cluster_map *map,
                           const struct access_object *o)
 {
@@ -154,7 +175,7 @@ static void reconcile_job(struct controller *c, const struct cluster_map *map,
     } else if (job->layer != NULL && job->paused) { /* by the restore of an earlier release */
         job->paused = false;
         replace_job(c, o, job);
-    } else if (!job->deleting && (seal_plain_tables(c, o, job) ||
+    } else if (!job->deleting && (seal_plain_tables(c, o, job) || update_grants(c, o, job) ||
                                   (job->layer != NULL &&
                                    job_releases_prune_layer(map, o, job, controller_time(c))))) {
         replace_job(c, o, job);
