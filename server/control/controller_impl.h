@@ -243,8 +243,13 @@ struct controller {
     uint64_t administered;           /* version of the users, plus one, of which it is known that one of them may administer the cluster */
     uint64_t access_after_ms;        /* no step before */
     struct log_limit access_limit;
-    uint64_t review_after_ms; /* policy_review.c */
-    unsigned review_position;
+    struct {                         /* policy_review.c */
+        uint64_t log_after_ms, after_ms;
+        uint64_t version;            /* of the users and policies when the last pass began */
+        unsigned position;           /* 0 between passes */
+        bool logs;                   /* the current pass */
+        unsigned found, unsafe;      /* unsafe grants of the current pass, and of the last one */
+    } review;
     struct administrator *first;     /* credentials that this node has proposed for the first user, until it is known whether they were taken */
     bool leading;                    /* leader and ready, as last seen */
     uint64_t leading_since_ms;

@@ -417,7 +417,7 @@ static enum policy_effect statement_judge(const struct policy_statement *s, cons
             return POLICY_SILENT;
         }
     }
-    if (s->allow && r->provider != NULL && policy_find_missing_claim(s, r->provider) != NULL) {
+    if (s->allow && r->provider != NULL && policy_find_missing_claim(s, r->provider, false) != NULL) {
         return POLICY_SILENT; /* earlier versions stored such statements */
     }
     return s->allow ? effect : POLICY_DENIES;

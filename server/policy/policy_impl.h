@@ -62,7 +62,9 @@ bool policy_check_keys(const struct policy_statement *s, enum policy_use use, ch
 /* Returns true if the condition needs particular values. */
 bool policy_selects_values(const struct policy_condition *c);
 /* Returns the claim that an Allow must restrict, if it would admit other tenants of a shared
- * issuer. Otherwise returns NULL. */
-const char *policy_find_missing_claim(const struct policy_statement *s, const char *provider);
+ * issuer. Otherwise returns NULL. Without `whole`, the start of a tenant's name suffices, because
+ * stored policies rely on that. */
+const char *policy_find_missing_claim(const struct policy_statement *s, const char *provider,
+                                      bool whole);
 
 #endif

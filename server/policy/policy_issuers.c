@@ -78,9 +78,24 @@ static bool subject_reaches_tenant(const char *start, size_t len)
     return memchr(start, ':', len - 1) != NULL;
 }
 
+/* Returns true if a separator follows the tenant's name within the first `len` bytes of a claim. */
+static bool tenant_is_complete(const char *start, size_t len, const char *claim)
+{
+    const char *colon = strcmp(claim, "sub") == 0 ? memchr(start, ':', len) : NULL;
+    size_t at = colon != NULL ? (size_t)(colon + 1 - start) : 0;
+    for (size_t i = 0; colon != NULL && i < ARRAY_LEN(subject_starts); i++) {
+        size_t n = strlen(subject_starts[i]);
+        at = n <= len && strncasecmp(start, subject_starts[i], n) == 0 ? n : at;
+    }
+    while (at < len && strchr("/:@", start[at]) == NULL) {
+        at++;
+    }
+    return at < len;
+}
+
 /* The tenant is the domain of an address, a part of a subject, the whole of an audience or an id,
  * and the start of other claims. A wildcard or a variable must not take its place. */
-static bool names_tenant(struct span pattern, const char *claim)
+static bool names_tenant(struct span pattern, const char *claim, bool whole)
 {
     size_t head = 0, tail = pattern.n;
     while (head < pattern.n && (uint8_t)pattern.p[head] > PATTERN_LAST) {
@@ -98,23 +113,25 @@ static bool names_tenant(struct span pattern, const char *claim)
     if (head == 0 || strcmp(claim, "aud") == 0 || strstr(claim, "_id") != NULL) {
         return false;
     }
-    return strcmp(claim, "sub") != 0 || subject_reaches_tenant(pattern.p, head);
+    return (strcmp(claim, "sub") != 0 || subject_reaches_tenant(pattern.p, head)) &&
+           (!whole || tenant_is_complete(pattern.p, head, claim));
 }
 
 static bool requires_tenant(const struct policy_condition *c, const char *provider,
-                            const char *claim)
+                            const char *claim, bool whole)
 {
     size_t n = strlen(provider);
     bool of_provider = strncasecmp(c->key, provider, n) == 0 && c->key[n] == ':';
     bool required = strcasecmp(of_provider ? c->key + n + 1 : c->key, claim) == 0 &&
                     policy_selects_values(c) && c->op->relation == RELATION_EQUAL;
     for (unsigned i = 0; required && i < c->n; i++) {
-        required = names_tenant(c->v[i].text.pattern, claim);
+        required = names_tenant(c->v[i].text.pattern, claim, whole);
     }
     return required;
 }
 
-const char *policy_find_missing_claim(const struct policy_statement *s, const char *provider)
+const char *policy_find_missing_claim(const struct policy_statement *s, const char *provider,
+                                      bool whole)
 {
     const struct shared_issuer *issuer = find_issuer(provider);
     if (issuer == NULL) {
@@ -122,7 +139,7 @@ const char *policy_find_missing_claim(const struct policy_statement *s, const ch
     }
     for (const char *const *claim = issuer->claims; *claim != NULL; claim++) {
         for (unsigned i = 0; i < s->n_conditions; i++) {
-            if (requires_tenant(&s->conditions[i], provider, *claim)) {
+            if (requires_tenant(&s->conditions[i], provider, *claim, whole)) {
                 return NULL;
             }
         }

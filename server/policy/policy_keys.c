@@ -181,11 +181,12 @@ static bool check_providers(const struct policy_statement *s, char err[ERR_MAX])
     for (unsigned i = 0; i < s->principals.n && s->allow; i++) {
         const struct policy_principal *p = &s->principals.v[i];
         bool restricted = p->kind != PRINCIPAL_FEDERATED;
-        const char *claim = restricted ? NULL : policy_find_missing_claim(s, p->name);
+        const char *claim = restricted ? NULL : policy_find_missing_claim(s, p->name, true);
         if (claim != NULL) {
             return err_fail(err,
                             "anyone can get a token from %s, so a condition must require a value "
-                            "of %s that names your organization or user, before any wildcard",
+                            "of %s that names your organization or user in full, before any "
+                            "wildcard: our-org/*, not our-org*",
                             p->name, claim);
         }
         for (unsigned k = 0; k < s->n_conditions && !restricted; k++) {

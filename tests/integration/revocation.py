@@ -128,6 +128,18 @@ def grant_and_delete():
 def store_outdated():
     """Stores a policy that is valid only while the node's region is in another partition."""
     sluice("policy", "set", "outdated", "-", text=document("Deny", "*", "arn:aws-cn:kinesis:*:*:*"))
+    principal = {"AWS": "arn:aws-cn:iam::000000000000:root"}
+    trusts = document("Allow", "sts:AssumeRole", None, Principal=principal)
+    sluice("role", "create", "outdated", "--trust", "-", text=trusts)
+
+
+def replace_outdated():
+    def is_reported():
+        return "unsafe_grants" in sluice.run("-o", "json", "cluster", "check")[1]
+
+    check("cluster check reports the trust policy", until(20, is_reported))
+    iam.update_assume_role_policy(RoleName="outdated", PolicyDocument=trust("root"))
+    check("until it is replaced", until(20, lambda: not is_reported()))
 
 
 def check_grants(name, denied):

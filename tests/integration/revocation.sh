@@ -51,3 +51,4 @@ must "a policy for that region" run_parts store_outdated
 switch_node moved
 check "an outdated policy is reported" \
     until_ok 10 grep -q "as written.*policy=outdated" "$work/moved/log"
+check "and so is a trust policy" run_parts replace_outdated

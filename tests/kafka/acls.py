@@ -5,6 +5,7 @@ Usage: acls.py change|plan
 
 import json
 import struct
+import subprocess
 import sys
 from typing import Any
 
@@ -124,6 +125,22 @@ def test_subjects_of_accounts() -> None:
     equal("whose user gets the ACL", produce(app, "missing"), "UNKNOWN_TOPIC_OR_PARTITION")
 
 
+def test_subjects_that_are_users() -> None:
+    acls = [Acl(f"User:{name}", a.WRITE, "orders") for name in ("CN=pay,O=x", "pay", "CN=pay,O=y")]
+    payer = new_user("pay")
+    sluice("user", "create", "CN=pay,O=x")
+    invalid = "INVALID_REQUEST"
+    equal("a user's name is not mapped to another", a.create(admin, acls[:1]), [invalid])
+    equal("who gains nothing", produce(payer), DENIED)
+    equal("only that ACL is refused", a.create(admin, acls), [invalid, OK, OK])
+    try:
+        sluice("user", "create", "CN=pay,O=y")
+    except subprocess.CalledProcessError:
+        a.delete(admin, acls[2:])
+    check("such a user can be created only without the ACL", acls[2] not in a.describe(admin))
+    sluice("user", "create", "CN=pay,O=y")
+
+
 def test_lockout() -> None:
     acls = [Acl("User:*", a.ALL, "*", a.DENY, kind) for kind in (a.TOPIC, a.GROUP, a.TRANSACTION)]
     acls.append(Acl("User:*", a.DESCRIBE, "kafka-cluster", a.DENY, a.CLUSTER))
@@ -179,7 +196,7 @@ admins = [Client(node) for node in NODES.values()]
 admin = admins[0]
 if sys.argv[1] == "change":
     tests = test_users, test_invalid_bindings, test_authority, test_lockout, test_msk_connect
-    for test in *tests, test_subjects_of_accounts, test_many:
+    for test in *tests, test_subjects_of_accounts, test_subjects_that_are_users, test_many:
         test()
         a.delete(admin, [a.EVERY_ACL])
     for n, definition in enumerate(DEFINITIONS):

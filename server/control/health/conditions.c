@@ -50,6 +50,7 @@ static const struct condition_rule rules[CONDITION_COUNT] = {
          GIVES_UP("its address accepts no new connections"), .confirm_ms = 6000, .hold_ms = 5000),
     RULE(UNREACHABLE, "unreachable", RELATIVE, GIVES_UP("its address accepts no new connections"),
          FINDING(UNREACHABLE), .confirm_ms = 15000, .hold_ms = 5000),
+    RULE(REVOCATIONS_UNREADABLE, "revocation_list_unreadable", FINDING(REVOCATIONS_UNREADABLE)),
 };
 
 const struct condition_rule *condition_rule(enum node_condition condition)

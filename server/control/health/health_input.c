@@ -50,6 +50,7 @@ static uint64_t node_faults(const struct controller *c, uint32_t id, bool leads)
 static void gather_settings(struct controller *c, struct health_input *in)
 {
     in->level_held = controller_holds_level(c);
+    in->unsafe_grants = c->review.unsafe > 0;
     for (struct health_node *n = in->nodes; n < in->nodes + in->n_nodes; n++) {
         struct config_check buffer;
         const Sluice__ConfigCheck *check = config_check_node(c, n->id, &buffer);

@@ -50,6 +50,7 @@
     X(UNDER_REPLICATED, "under_replicated", DEGRADED) \
     X(SETTINGS_DIFFER, "settings_differ", DEGRADED) \
     X(DUPLICATE, "duplicate_node", DEGRADED) \
+    X(REVOCATIONS_UNREADABLE, "revocation_list_unreadable", DEGRADED) \
     X(NODE_QUORUM, "node_loses_majority", RISK) \
     X(ZONE_QUORUM, "zone_loses_majority", RISK) \
     X(NODE_SPACE, "node_lacks_space", RISK) \
@@ -59,6 +60,7 @@
     X(TWO_REPLICAS, "two_replicas", NOTICE) \
     X(ZONE_EXEMPT, "few_zones", NOTICE) \
     X(ADDRESS_UNCONFIRMED, "address_unconfirmed", NOTICE) \
+    X(UNSAFE_GRANTS, "unsafe_grants", NOTICE) \
     X(LEVEL_HELD, "level_held", NOTICE) \
     X(DRILL, "read_only_copy", NOTICE)
 
@@ -107,6 +109,7 @@ struct health_input {
     bool has_leader;    /* the description comes from the controller's leader */
     bool space_pending; /* no `rebuild` is known yet */
     bool level_held;
+    bool unsafe_grants;   /* server/control/iam/policy_review.c */
     bool replaced, drill; /* server/tiering/store/store_role.h */
     struct health_node nodes[NODES_MAX];
     unsigned n_nodes;

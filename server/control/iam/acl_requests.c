@@ -48,6 +48,54 @@ static int authorize_all_users(const struct call *call, const Sluice__AccessChan
     return code;
 }
 
+const char *acls_find_namesake(const struct access_state *s, const char *account, const char *user,
+                               const Sluice__KafkaAcl *acl)
+{
+    const char *name = acl->principal + strlen(ACL_USER_PREFIX);
+    return strcmp(name, user) != 0 && access_state_find(s, ACCESS_USER, account, name) != NULL
+               ? name
+               : NULL;
+}
+
+static int check_no_namesakes(const struct access_state *s, const Sluice__AccessChange *m,
+                              char err[ERR_MAX])
+{
+    for (size_t i = 0; i < m->n_acls && m->kind == KIND(ACLS_ADD); i++) {
+        const char *name = acls_find_namesake(s, m->account, m->user, m->acls[i]);
+        if (name != NULL) {
+            return err_code(SLUICE_E_INVALID, err,
+                            "%s is a user, but also a subject that is mapped to %s: name "
+                            "the mapped user, or attach a policy instead",
+                            name, m->user);
+        }
+    }
+    return SLUICE_E_OK;
+}
+
+int acls_check_new_user(const struct access_state *s, const char *account, const char *name,
+                        char err[ERR_MAX])
+{
+    int code = SLUICE_E_OK;
+    unsigned end =
+        strchr(name, '=') != NULL ? access_state_position(s, ACCESS_KAFKA_ACLS, account, "~") : 0;
+    for (unsigned i = access_state_position(s, ACCESS_KAFKA_ACLS, account, "");
+         i < end && code == SLUICE_E_OK; i++) {
+        const struct access_object *o = &s->objects[i];
+        bool may_name = strcmp(o->name, name) != 0 && memmem(o->body, o->n, name, strlen(name));
+        Sluice__KafkaAcls *all = may_name ? kafka_acls_decode(o->name, o->body, o->n) : NULL;
+        for (size_t k = 0; all != NULL && k < all->n_acls && code == SLUICE_E_OK; k++) {
+            if (strcmp(all->acls[k]->principal + strlen(ACL_USER_PREFIX), name) == 0) {
+                code = err_code(SLUICE_E_INVALID, err,
+                                "the Kafka ACLs of User:%s apply to the user %s, to whom that "
+                                "subject is mapped: delete them, or choose another name",
+                                name, o->name);
+            }
+        }
+        sluice__kafka_acls__free_unpacked(all, NULL);
+    }
+    return code;
+}
+
 static int compare_bindings(const void *a, const void *b)
 {
     return kafka_acl_compare(*(Sluice__KafkaAcl *const *)a, *(Sluice__KafkaAcl *const *)b);
@@ -110,6 +158,9 @@ int acls_make_entry(const struct call *call, const Sluice__AccessChange *m, stru
     e->known = o != NULL ? o->index : 0;
     sluice__kafka_acls__free_unpacked(stored, NULL);
     *unchanged = len == (o != NULL ? o->n : 0); /* a change only adds or only removes */
+    if (!*unchanged && check_no_namesakes(call->c->map->access, m, err) != SLUICE_E_OK) {
+        return SLUICE_E_INVALID;
+    }
     char reason[ERR_MAX];
     int code = *unchanged ? SLUICE_E_OK : access_check_entry(call->c, e, reason);
     return code != 0 ? err_code(code, err, "too many ACLs: %s", reason) : SLUICE_E_OK;

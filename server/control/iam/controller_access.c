@@ -18,6 +18,7 @@
 #include "server/access/administrator.h"
 #include "server/access/aws_policies.h"
 #include "server/access/password.h"
+#include "server/access/person.h"
 #include "server/keys/keys.h"
 #include "server/policy/policy.h"
 #include "server/state/accounts/freed_names.h"
@@ -52,6 +53,8 @@ static Sluice__UserInfo *user_shown(const struct access_object *o)
     for (size_t i = 0; u != NULL && i < u->n_keys; i++) {
         free(u->keys[i]->sealed.data);
         u->keys[i]->sealed = (ProtobufCBinaryData){0};
+        sluice__person__free_unpacked(u->keys[i]->creator, NULL);
+        u->keys[i]->creator = NULL;
     }
     for (size_t i = 0; u != NULL && i < u->n_passwords; i++) {
         free(u->passwords[i]->salt.data);
@@ -219,6 +222,7 @@ void read_access(struct call *call)
 
 struct change {
     struct controller *c;
+    const struct call *call;
     const Sluice__AccessChange *m;
     struct controller_entry e;
     uint8_t *body;
@@ -262,6 +266,7 @@ static void answer_key(struct call *call, const struct access_object *o, const u
         Sluice__AccessKeyInfo key = *k;
         key.sealed = (ProtobufCBinaryData){0};
         key.secret = secret;
+        key.creator = NULL;
         reply.key = &key;
         reply.user = user_shown(o);
         reply.map_version = call->c->map->version;
@@ -296,9 +301,11 @@ static void access_applied(struct call *call, const struct controller_result *r)
         reply.map_version = call->c->map->version;
         if (m->kind == KIND(USER_DISABLE)) {
             people_list_jobs(call, m, &reply);
+            people_list_keys(call, m, &reply);
         }
         call_answer(call, FRAME_ACCESS_CHANGE_REPLY, &reply);
         str_free_list(reply.jobs, reply.n_jobs);
+        str_free_list(reply.created_keys, reply.n_created_keys);
         user_free(there);
     }
     sluice__access_change__free_unpacked(m, NULL);
@@ -377,6 +384,14 @@ static int create_key(struct change *x, const Sluice__UserInfo *u)
     Sluice__AccessKeyInfo key = SLUICE__ACCESS_KEY_INFO__INIT, *keys[USER_KEYS_MAX];
     key.id = id;
     key.created_ms = controller_time(c);
+    struct caller_person by = person_of_caller(call_rights(x->call).access, &x->call->caller);
+    Sluice__Person creator = SLUICE__PERSON__INIT;
+    creator.account = by.account;
+    creator.name = by.name;
+    creator.name_freed_ms = by.name_freed_ms;
+    if (by.name[0] != '\0' && c->map->level >= FEATURE_LEVEL_KEY_CREATORS) {
+        key.creator = &creator;
+    }
     key.sealed = (ProtobufCBinaryData){.len = sizeof sealed, .data = sealed};
     if (u->n_keys > 0) {
         memcpy(keys, u->keys, u->n_keys * sizeof *keys);
@@ -562,6 +577,11 @@ static int make_entry(const struct call *call, struct change *x)
     }
     Sluice__UserInfo fresh = SLUICE__USER_INFO__INIT;
     fresh.created_ms = controller_time(x->c);
+    bool creates = m->kind == KIND(USER_CREATE) || (m->kind == KIND(PASSWORD_SET) && m->create_user);
+    if (before == NULL && creates &&
+        acls_check_new_user(x->c->map->access, e->account, e->name, x->why) != SLUICE_E_OK) {
+        return SLUICE_E_INVALID;
+    }
     if (m->kind == KIND(USER_CREATE)) {
         fresh.name_freed_ms = freed_names_find(x->c->map->access, e->account, e->name);
         put_user(x, &fresh);
@@ -668,7 +688,7 @@ void lead_access(struct call *call)
     }
     controller_fresh_map(c);
     Sluice__AccessChange *m = sluice__access_change__unpack(unpack_memory(), call->len, call->message);
-    struct change x = {.c = c, .m = m, .e = {.kind = CONTROLLER_ACCESS}};
+    struct change x = {.c = c, .call = call, .m = m, .e = {.kind = CONTROLLER_ACCESS}};
     struct controller_result known = {0};
     const char *closed = NULL;
     int code = SLUICE_E_OK;

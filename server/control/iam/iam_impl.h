@@ -35,6 +35,13 @@ int acls_make_entry(const struct call *call, const Sluice__AccessChange *m, stru
                     bool *unchanged, char err[ERR_MAX]);
 /* Returns the bindings of a user's name, which the caller frees, or NULL. */
 Sluice__KafkaAcls *acls_read(const struct access_state *s, const char *account, const char *user);
+/* For a valid binding of `user`: returns the name of another user who is called like its principal,
+ * or NULL. Such a binding seems to be for that other user. */
+const char *acls_find_namesake(const struct access_state *s, const char *account, const char *user,
+                               const Sluice__KafkaAcl *acl);
+/* Returns INVALID, and fills `err`, if a new user of this name would be such a namesake. */
+int acls_check_new_user(const struct access_state *s, const char *account, const char *name,
+                        char err[ERR_MAX]);
 
 /* ---- shared by the files above ---- */
 
@@ -99,6 +106,9 @@ int people_check_change(struct controller *c, const Sluice__AccessChange *m,
 /* Lists the jobs that the request's user has created or last updated. The caller frees reply->jobs
  * with str_free_list(). */
 void people_list_jobs(const struct call *call, const Sluice__AccessChange *m,
+                      Sluice__AccessReply *reply);
+/* Likewise adds the access keys that the person created. */
+void people_list_keys(const struct call *call, const Sluice__AccessChange *m,
                       Sluice__AccessReply *reply);
 
 #endif

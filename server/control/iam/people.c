@@ -1,5 +1,7 @@
-/* people.c: disables the subjects of providers, and finds the jobs of a person. */
+/* people.c: disables the subjects of providers, and finds the jobs and access keys of a person. */
+#include "proto/aws_partition.h"
 #include "proto/unpack.h"
+#include "proto/util/array.h"
 #include "proto/util/strbuf.h"
 #include "server/access/job_role.h"
 #include "server/access/tenant.h"
@@ -114,5 +116,50 @@ void people_list_jobs(const struct call *call, const Sluice__AccessChange *m,
         } else {
             reply->unlisted_jobs++;
         }
+    }
+}
+
+static bool may_describe_user(const struct call *call, const struct access_object *user)
+{
+    const struct rights r = call_rights(call);
+    char arn[RIGHTS_ARN_MAX], unused[ERR_MAX];
+    snprintf(arn, sizeof arn, "arn:%s:iam::%s:user/%.64s", aws_partition(r.region), user->account,
+             user->name);
+    const struct access_question q = {.caller = &call->caller,
+                                      .action = "iam:GetUser",
+                                      .resource = arn,
+                                      .account = user->account,
+                                      .now_ms = r.now_ms};
+    return access_allows(r.access, &q, NULL, unused) == SLUICE_E_OK;
+}
+
+void people_list_keys(const struct call *call, const Sluice__AccessChange *m,
+                      Sluice__AccessReply *reply)
+{
+    const struct access_state *s = call->c->map->access;
+    const unsigned end = access_state_position(s, ACCESS_USER, "~", "");
+    size_t capacity = 0;
+    for (unsigned i = access_state_position(s, ACCESS_USER, "", ""); i < end; i++) {
+        const struct access_object *o = &s->objects[i];
+        Sluice__UserInfo *user = memmem(o->body, o->n, m->user, strlen(m->user)) != NULL
+                                     ? sluice__user_info__unpack(unpack_memory(), o->n, o->body)
+                                     : NULL;
+        for (size_t k = 0; user != NULL && k < user->n_keys; k++) {
+            const Sluice__Person *by = user->keys[k]->creator;
+            if (by == NULL || strcmp(by->name, m->user) != 0 ||
+                by->name_freed_ms != reply->user->name_freed_ms ||
+                !covers_account(call->c, m, by->account)) {
+                continue;
+            }
+            if (may_describe_user(call, o)) {
+                struct strbuf path = {0};
+                strbuf_printf(&path, "%s/%s/%s", o->account, o->name, user->keys[k]->id);
+                ARRAY_GROW(reply->created_keys, reply->n_created_keys, capacity, 8);
+                reply->created_keys[reply->n_created_keys++] = path.data;
+            } else {
+                reply->unlisted_keys++;
+            }
+        }
+        sluice__user_info__free_unpacked(user, NULL);
     }
 }

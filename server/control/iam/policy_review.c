@@ -1,15 +1,19 @@
-/* policy_review.c: logs the stored policies that would be refused if they were set now. They come
- * from earlier versions, or from their backups. The controller's leader checks them every hour, a
- * few in each tick. */
+/* policy_review.c: logs the stored policies and ACLs that would be refused if they were set now.
+ * They come from earlier versions, or from their backups. The controller's leader checks them every
+ * hour, a few in each tick.
+ *
+ * `cluster check` reports such trust policies and ACLs, the unsafe grants. They are therefore also
+ * counted after each change, and logged at once if their number has changed. */
 #include <stdlib.h>
 
 #include "proto/aws_partition.h"
 #include "proto/unpack.h"
+#include "server/access/kafka_acls.h"
 #include "server/access/managed_policy.h"
-#include "server/control/iam/iam.h"
+#include "server/control/iam/iam_impl.h"
 #include "server/policy/policy.h"
 
-enum { INTERVAL_MS = 3600 * 1000, TICK_BYTES = 32 << 10 };
+enum { INTERVAL_MS = 3600 * 1000, PAUSE_MS = 2000, TICK_BYTES = 32 << 10 };
 
 struct policy_review {
     struct controller *c;
@@ -26,7 +30,8 @@ static void review_document(struct policy_review *x, const char *document, enum 
     x->bytes += strlen(document);
     struct policy *p = policy_parse_new(document, strlen(document), use,
                                         aws_partition(x->c->settings->region), err);
-    if (p == NULL) {
+    x->c->review.found += p == NULL && use == POLICY_OF_TRUST;
+    if (p == NULL && x->c->review.logs) {
         for (char *at = err; *at != '\0'; at++) { /* the reason quotes the document */
             *at = (char)(*at == '"' || (uint8_t)*at < ' ' ? '\'' : *at);
         }
@@ -36,19 +41,40 @@ static void review_document(struct policy_review *x, const char *document, enum 
     policy_free(p);
 }
 
+static void review_acls(struct policy_review *x, const struct access_object *o)
+{
+    Sluice__KafkaAcls *all =
+        memchr(o->body, '=', o->n) != NULL ? kafka_acls_decode(o->name, o->body, o->n) : NULL;
+    const char *namesake = NULL;
+    for (size_t i = 0; all != NULL && i < all->n_acls && namesake == NULL; i++) {
+        namesake = acls_find_namesake(x->c->map->access, o->account, o->name, all->acls[i]);
+    }
+    x->bytes += o->n;
+    x->c->review.found += namesake != NULL;
+    if (namesake != NULL && x->c->review.logs) {
+        log_warn(x->c->o.log,
+                 "a stored ACL does not work as written, but applies to another user: delete it",
+                 "account=%s principal=\"User:%s\" applies_to=\"%s\"", o->account, namesake,
+                 o->name);
+    }
+    sluice__kafka_acls__free_unpacked(all, NULL);
+}
+
 static void review_object(struct policy_review *x, const struct access_object *o)
 {
     x->kind = o->type == ACCESS_ROLE ? "role" : "policy";
     x->account = o->account;
     x->name = o->name;
-    if (o->type == ACCESS_POLICY) {
+    if (o->type == ACCESS_KAFKA_ACLS) {
+        review_acls(x, o);
+    } else if (o->type == ACCESS_POLICY && x->c->review.logs) {
         char *document = managed_policy_copy_document(o->body, o->n);
         review_document(x, document, POLICY_OF_IDENTITY);
         free(document);
     } else if (o->type == ACCESS_ROLE) {
         Sluice__RoleInfo *role = sluice__role_info__unpack(unpack_memory(), o->n, o->body);
         review_document(x, role != NULL ? role->trust_policy : "", POLICY_OF_TRUST);
-        for (size_t i = 0; role != NULL && i < role->n_inline_policies; i++) {
+        for (size_t i = 0; role != NULL && x->c->review.logs && i < role->n_inline_policies; i++) {
             review_document(x, role->inline_policies[i]->value, POLICY_OF_IDENTITY);
         }
         sluice__role_info__free_unpacked(role, NULL);
@@ -76,26 +102,51 @@ static void review_key(struct policy_review *x, const struct cluster_key *k)
     x->bytes += key.bytes;
 }
 
+static bool is_review_due(const struct controller *c)
+{
+    const struct access_state *s = c->map != NULL ? c->map->access : NULL;
+    return c->review.position > 0 || controller_now(c) >= c->review.log_after_ms ||
+           (s != NULL && s->version != c->review.version &&
+            controller_now(c) >= c->review.after_ms);
+}
+
+static void end_review(struct controller *c)
+{
+    if (c->review.logs) {
+        c->review.log_after_ms = controller_now(c) + INTERVAL_MS;
+    } else if (c->review.found != c->review.unsafe) {
+        c->review.log_after_ms = 0;
+    }
+    c->review.after_ms = controller_now(c) + PAUSE_MS;
+    c->review.unsafe = c->review.found;
+    c->review.position = c->review.found = 0;
+}
+
 void policy_review_step(struct controller *c)
 {
     const struct cluster_map *map =
-        controller_now(c) >= c->review_after_ms ? controller_fresh_map(c) : NULL;
-    if (map == NULL || map->access == NULL || map->keys == NULL || !settings_auth(c->settings)) {
+        settings_auth(c->settings) && is_review_due(c) ? controller_fresh_map(c) : NULL;
+    if (map == NULL || map->access == NULL || map->keys == NULL) {
         return;
+    }
+    if (c->review.position == 0) {
+        c->review.version = map->access->version;
+        c->review.logs = controller_now(c) >= c->review.log_after_ms;
     }
     struct policy_review x = {.c = c};
     unsigned streams = map->access->n, keys = streams + map->n_streams;
-    while (x.bytes < TICK_BYTES && controller_now(c) >= c->review_after_ms) {
-        unsigned i = c->review_position++;
+    unsigned end = c->review.logs ? keys + map->keys->n_keys : streams;
+    while (x.bytes < TICK_BYTES && c->review.position < end) {
+        unsigned i = c->review.position++;
         if (i < streams) {
             review_object(&x, &map->access->objects[i]);
         } else if (i < keys) {
             review_stream(&x, &map->streams[i - streams]);
-        } else if (i - keys < map->keys->n_keys) {
-            review_key(&x, &map->keys->keys[i - keys]);
         } else {
-            c->review_position = 0;
-            c->review_after_ms = controller_now(c) + INTERVAL_MS;
+            review_key(&x, &map->keys->keys[i - keys]);
         }
+    }
+    if (c->review.position >= end) {
+        end_review(c);
     }
 }

@@ -1,5 +1,6 @@
 /* CreateAcls, DescribeAcls and DeleteAcls. The controller authorizes and stores the changes of each
- * user separately. Filters run on this lane, once it has all that the controller's leader has. */
+ * user and principal separately. Filters run on this lane, once it has all that the controller's
+ * leader has. */
 #include <stdlib.h>
 
 #include "server/access/kafka_acls.h"
@@ -40,7 +41,8 @@ static struct acl_outcome check_available(const struct kafka_call *call)
 static int compare_by_user(const void *a, const void *b)
 {
     const struct acl_binding *const *x = a, *const *y = b;
-    return strcmp((*x)->user, (*y)->user);
+    int order = strcmp((*x)->user, (*y)->user);
+    return order != 0 ? order : strcmp((*x)->acl->principal, (*y)->acl->principal);
 }
 
 /* Returns a batch that applies a change to the selected bindings. */
@@ -58,7 +60,8 @@ static struct admin_batch *plan_changes(struct kafka_call *call, Sluice__AccessC
     Sluice__AccessChange **changes = kafka_call_alloc(call, n * sizeof(Sluice__AccessChange *)),
                          *m = NULL;
     for (size_t i = 0; i < n; i++) {
-        if (m == NULL || strcmp(m->user, sorted[i]->user) != 0 || bytes > CHANGE_BYTES_MAX) {
+        if (m == NULL || compare_by_user(&sorted[i - 1], &sorted[i]) != 0 ||
+            bytes > CHANGE_BYTES_MAX) {
             m = changes[n_changes++] = kafka_call_alloc(call, sizeof *m);
             sluice__access_change__init(m);
             m->kind = kind;

@@ -273,6 +273,44 @@ static void test_shared_issuers_need_a_tenant(void **state)
     }
 }
 
+static void test_part_of_a_tenant_is_refused_unless_stored(void **state)
+{
+    (void)state;
+    static const struct {
+        bool accepted;
+        const char *provider, *claim, *pattern, *value;
+    } cases[] = {
+        {false, GITHUB, "sub", "repo:ours*", "repo:ours/app"},
+        {false, GITHUB, "sub", "repo:our?/app", "repo:ours/app"},
+        {false, GITHUB, "sub", "repo:ours/*','repo:our*/app", "repo:ours/app"},
+        {false, GITHUB, "repository", "ours*/app", "ours/app"},
+        {false, GITHUB, "repository_owner", "ours*", "ours"},
+        {false, "vstoken.actions.githubusercontent.com", "sub", "https://github.com/ours*",
+         "https://github.com/ours/app"},
+        {false, "gitlab.com", "sub", "project_path:ours*", "project_path:ours/app"},
+        {false, "accounts.google.com", "hd", "id.*", "id.test"},
+        {false, PULUMI, "sub", "pulumi:deploy:org:a*", "pulumi:deploy:org:a:b"},
+        {true, GITHUB, "sub", "repo:ours/app*", "repo:ours/app"},
+        {true, GITHUB, "sub", "repo:ours@*", "repo:ours@7/app@8"},
+        {true, GITHUB, "repository", "ours/*", "ours/app"},
+        {true, "app.terraform.io", "sub", "organization:ours:*", "organization:ours:project:a"},
+    };
+    for (size_t i = 0; i < ARRAY_LEN(cases); i++) {
+        const char *provider = cases[i].provider;
+        char rule[SIZE / 2], claims[SIZE / 2];
+        snprintf(rule, sizeof rule,
+                 RULE("Allow", "{'Federated':'arn:aws:iam::" OWN ":oidc-provider/%s'},"
+                               "'Condition':{'StringLike':{'%s:%s':['%s']}}}"),
+                 provider, provider, cases[i].claim, cases[i].pattern);
+        snprintf(claims, sizeof claims, "'%s':'%s'", cases[i].claim, cases[i].value);
+        enum trust_outcome as_new = cases[i].accepted ? TRUSTED : REJECTED;
+        if (evaluate_claims(rule, claims, provider, false) != as_new ||
+            evaluate_claims(rule, claims, provider, true) != TRUSTED) {
+            fail_msg("%s", rule);
+        }
+    }
+}
+
 static void test_unknown_claims_are_not_absent(void **state)
 {
     (void)state;
@@ -315,6 +353,7 @@ int main(void)
         cmocka_unit_test(test_plain_http_needs_loopback),
         cmocka_unit_test(test_trust_policies),
         cmocka_unit_test(test_shared_issuers_need_a_tenant),
+        cmocka_unit_test(test_part_of_a_tenant_is_refused_unless_stored),
         cmocka_unit_test(test_unknown_claims_are_not_absent),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
