@@ -54,6 +54,16 @@ static uint32_t check_certificate(struct node *n, char reason[ERR_MAX])
     return CONDITION(CERTIFICATE_EXPIRED);
 }
 
+static uint32_t check_revocations(struct node *n, char reason[ERR_MAX])
+{
+    const char *error = node_tls_get_list_error(n);
+    if (error == NULL) {
+        return 0;
+    }
+    err_set(reason, "cannot read all revocation lists: %s", error);
+    return CONDITION(REVOCATIONS_UNREADABLE);
+}
+
 static uint32_t check_keys(struct node *n, char reason[ERR_MAX])
 {
     return keys_open(n->keys, reason) ? 0 : CONDITION(KEYS_CLOSED);
@@ -171,6 +181,7 @@ static const struct {
     {.run = check_announced},
     {.run = check_replaced},
     {.run = check_clock, .always = true},
+    {.run = check_revocations, .always = true},
 };
 
 uint32_t node_observe(struct node *n, char text[ERR_MAX])

@@ -34,7 +34,9 @@ struct node_tls {
     struct tls_context *serving; /* what is renewed; NULL: only the endpoint's is */
     int64_t ends_s, warned_days;
     void (*resume_stop)(void *node); /* the node is stopping, and waits for the job */
+    char list_error[ERR_MAX];        /* why revocation lists cannot be read; "" if all can */
     /* The job's. */
+    char seen_list_error[ERR_MAX];
     uint8_t seen[DIGEST];
     bool changed;
     int rc;
@@ -189,6 +191,29 @@ static void digest(struct env *env, const struct settings *s, uint8_t out[DIGEST
     tls_files_digest(env, files, ARRAY_LEN(files), out);
 }
 
+static void check_revocation_lists(struct node_tls *t)
+{
+    const struct settings *s = &t->settings;
+    const char *const files[] = {s->tls_ca, s->tls_clients_ca, s->kafka_client_ca};
+    t->seen_list_error[0] = '\0';
+    for (size_t i = 0; i < ARRAY_LEN(files) && t->seen_list_error[0] == '\0'; i++) {
+        if (files[i][0] != '\0') {
+            tls_check_ca_file(t->env, files[i], t->seen_list_error);
+        }
+    }
+}
+
+static void report_revocation_lists(struct node_tls *t)
+{
+    bool is_new = t->changed || t->asked || strcmp(t->list_error, t->seen_list_error) != 0;
+    memcpy(t->list_error, t->seen_list_error, ERR_MAX);
+    if (is_new && t->list_error[0] != '\0') {
+        log_error(&t->node->shared.log,
+                  "cannot read all revocation lists, so revoked certificates may be accepted",
+                  "reason=\"%s\" todo=\"repair the file\"", t->list_error);
+    }
+}
+
 /* ---- looking again ---- */
 
 static void warn_of_end(struct node_tls *t)
@@ -213,6 +238,7 @@ static void look(struct env_job *j)
     t->changed = memcmp(t->seen, t->digest, DIGEST) != 0;
     if (t->changed || t->failed || t->asked) {
         t->rc = load_all(t, &t->made, t->why);
+        check_revocation_lists(t);
     }
 }
 
@@ -267,6 +293,7 @@ static void looked(struct env_job *j)
     if (t->node != NULL) {
         if (t->changed || t->failed || t->asked) {
             take(t);
+            report_revocation_lists(t);
         }
         memcpy(t->digest, t->seen, DIGEST);
         warn_of_end(t);
@@ -342,6 +369,8 @@ int node_tls_open(struct node *n, char err[256])
         rc = env_timer_init(t->env, &t->timer, on_timer);
     }
     if (rc == 0) {
+        check_revocation_lists(t);
+        report_revocation_lists(t);
         warn_of_end(t);
         env_timer_start_ms(&t->timer, LOOK_MS);
     }
@@ -390,6 +419,12 @@ uint64_t node_tls_left_s(const struct node *n)
 bool node_tls_expired(const struct node *n)
 {
     return n->tls_files != NULL && n->tls_files->ends_s != 0 && node_tls_left_s(n) == 0;
+}
+
+const char *node_tls_get_list_error(const struct node *n)
+{
+    const struct node_tls *t = n->tls_files;
+    return t != NULL && t->list_error[0] != '\0' ? t->list_error : NULL;
 }
 
 void node_tls_connect(void *arg, struct env_conn *c, uint32_t node)

@@ -33,5 +33,7 @@ struct tls_context *node_tls_of_listener(const struct node *n, unsigned i);
 uint64_t node_tls_left_s(const struct node *n);
 /* Returns true if the node has a certificate, and it has expired. */
 bool node_tls_expired(const struct node *n);
+/* Returns why a file's revocation lists cannot all be read, or NULL. */
+const char *node_tls_get_list_error(const struct node *n);
 
 #endif

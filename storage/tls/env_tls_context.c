@@ -12,6 +12,7 @@
 #include <time.h>
 
 #include "proto/base.h"
+#include "storage/tls/env_tls_ca_file.h"
 #include "storage/tls/env_tls_provider.h"
 
 enum {
@@ -134,43 +135,20 @@ static int use_key(struct env *env, SSL_CTX *ctx, const char *path, char err[256
     return rc;
 }
 
-/* Counts a file's revocation lists, including those that OpenSSL's PEM reader skips as comments. */
-static unsigned count_revocation_lists(BIO *bio)
-{
-    static const char label[] = "CRL-----", utf16_label[] = "C\0R\0L\0-\0-\0-\0-\0-";
-    const unsigned char *p = NULL;
-    unsigned labels = 0, binary = 0;
-    size_t left = (size_t)BIO_get_mem_data(bio, &p);
-    for (bool comment = left > 0 && p[0] == '#'; left > sizeof utf16_label; left--, p++) {
-        comment = p[0] == '\n' ? p[1] == '#' : comment;
-        labels += !comment && (memcmp(p, label, sizeof label - 1) == 0 ||
-                               memcmp(p, utf16_label, sizeof utf16_label - 1) == 0);
-        if (p[0] == (V_ASN1_CONSTRUCTED | V_ASN1_SEQUENCE) && p[1] > 0x80) {
-            const unsigned char *der = p;
-            X509_CRL *list = d2i_X509_CRL(NULL, &der, (long)left);
-            binary += list != NULL;
-            X509_CRL_free(list);
-        }
-    }
-    ERR_clear_error();
-    return (labels + 1) / 2 + binary; /* the loop may end before the last END label */
-}
-
-/* Certificates and revocation lists, in any order. `strict` refuses a file with a list that would
- * be skipped, which released settings accept. */
-static int read_authorities(struct env *env, X509_STORE *store, const char *path, bool strict,
-                            char err[256])
+/* Certificates and revocation lists, in any order. */
+static int read_authorities(struct env *env, X509_STORE *store, const char *path,
+                            struct tls_ca_damage *damage, char err[256])
 {
     int rc;
     BIO *bio = read_pem(env, path, &rc, err);
     if (rc != 0) {
         return rc;
     }
-    unsigned n = 0, lists = 0, expected_lists = strict ? count_revocation_lists(bio) : 0;
-    STACK_OF(X509_INFO) *all = PEM_X509_INFO_read_bio(bio, NULL, no_password, NULL);
+    unsigned n = 0, lists = 0;
+    STACK_OF(X509_INFO) *all = tls_parse_ca_file(bio, damage);
     BIO_free(bio);
     if (all == NULL) {
-        return refuse_file(err, path, "cannot read the CA certificates");
+        return refuse_file(err, path, "cannot read the CA certificates or revocation lists");
     }
     for (int i = 0; i < sk_X509_INFO_num(all); i++) {
         const X509_INFO *info = sk_X509_INFO_value(all, i);
@@ -181,15 +159,36 @@ static int read_authorities(struct env *env, X509_STORE *store, const char *path
     if (n == 0) {
         return refuse_file(err, path, "no CA certificate found");
     }
-    if (lists < expected_lists) {
-        return refuse_file(err, path, "a revocation list is not plain PEM: convert DER or UTF-16, "
-                                      "and remove any indentation");
-    }
     if (lists > 0) {
         X509_STORE_set_flags(store, X509_V_FLAG_CRL_CHECK | X509_V_FLAG_CRL_CHECK_ALL); /* authorities between can be revoked, too */
     }
     ERR_clear_error();
     return 0;
+}
+
+int tls_check_ca_file(struct env *env, const char *path, char err[256])
+{
+    struct tls_ca_damage damage = {0};
+    X509_STORE *store = X509_STORE_new();
+    sluice_assert(store != NULL);
+    int rc = read_authorities(env, store, path, &damage, err);
+    X509_STORE_free(store);
+    const char *reason = tls_describe_ca_damage(damage);
+    return rc == 0 && reason != NULL ? refuse_file(err, path, reason) : rc;
+}
+
+/* Adds the revocation lists of `from`, which may be in use, to `to`. */
+static void copy_revocation_lists(X509_STORE *from, X509_STORE *to)
+{
+    X509_STORE_lock(from);
+    STACK_OF(X509_OBJECT) *all = X509_STORE_get0_objects(from);
+    for (int i = 0; i < sk_X509_OBJECT_num(all); i++) {
+        X509_CRL *list = X509_OBJECT_get0_X509_CRL(sk_X509_OBJECT_value(all, i));
+        if (list != NULL && X509_STORE_add_crl(to, list) == 1) {
+            X509_STORE_set_flags(to, X509_V_FLAG_CRL_CHECK | X509_V_FLAG_CRL_CHECK_ALL);
+        }
+    }
+    X509_STORE_unlock(from);
 }
 
 /* ---- who is believed ---- */
@@ -503,17 +502,25 @@ static void name_authorities(SSL_CTX *ctx, X509_STORE *store)
     sk_X509_pop_free(all, X509_free);
 }
 
-static int use_authorities(struct env *env, SSL_CTX *ctx, const struct tls_options *o, char err[256])
+static int use_authorities(struct env *env, struct tls_context *c, const struct tls_options *o,
+                           char err[256])
 {
+    SSL_CTX *ctx = c->ctx;
+    struct tls_ca_damage damage = {0};
     if (o->system && SSL_CTX_set_default_verify_paths(ctx) != 1) {
         return tls_refuse(err, "cannot read the system's CA certificates");
     }
     X509_STORE *store = SSL_CTX_get_cert_store(ctx);
-    int rc = o->system ? 0 : read_authorities(env, store, o->authorities, o->subjects, err);
+    int rc = o->system ? 0 : read_authorities(env, store, o->authorities, &damage, err);
+    c->authorities_damaged = tls_describe_ca_damage(damage) != NULL;
+    if (rc == 0 && o->subjects && damage.pem_list) { /* no release has accepted such a file */
+        rc = refuse_file(err, o->authorities, tls_describe_ca_damage(damage));
+    }
     if (rc == 0 && o->users != NULL && o->users[0] != '\0') {
         X509_STORE *users = X509_STORE_new();
         rc = users == NULL ? tls_refuse(err, "out of memory")
-                           : read_authorities(env, users, o->users, false, err);
+                           : read_authorities(env, users, o->users, &damage, err);
+        c->users_damaged = tls_describe_ca_damage(damage) != NULL;
         if (rc == 0) {
             SSL_CTX_set1_verify_cert_store(ctx, users);
         }
@@ -548,7 +555,7 @@ int tls_context_open(struct env *env, struct tls_context **out, const struct tls
         rc = rc == 0 ? use_key(env, c->ctx, o->key, err) : rc;
     }
     if (rc == 0 && authorities) {
-        rc = use_authorities(env, c->ctx, o, err);
+        rc = use_authorities(env, c, o, err);
     }
     if (rc != 0) {
         tls_context_unref(c);
@@ -579,6 +586,15 @@ void tls_context_renew(struct tls_context *c, struct tls_context *newer)
     SSL_CTX_up_ref(newer->ctx);
     CRYPTO_THREAD_write_lock(c->lock);
     SSL_CTX *old = c->ctx;
+    X509_STORE *old_users = NULL, *new_users = NULL;
+    SSL_CTX_get0_verify_cert_store(old, &old_users);
+    SSL_CTX_get0_verify_cert_store(newer->ctx, &new_users);
+    if (newer->authorities_damaged) {
+        copy_revocation_lists(SSL_CTX_get_cert_store(old), SSL_CTX_get_cert_store(newer->ctx));
+    }
+    if (newer->users_damaged && old_users != NULL) {
+        copy_revocation_lists(old_users, new_users);
+    }
     c->ctx = newer->ctx;
     __atomic_add_fetch(&c->renewed, 1, __ATOMIC_RELEASE);
     CRYPTO_THREAD_unlock(c->lock);

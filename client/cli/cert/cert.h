@@ -63,11 +63,15 @@ EVP_PKEY *cert_make_key(void);
 
 /* ---- authorities of a folder (cert_authorities.c) ---- */
 
+/* Returns a file's CA certificates and revocation lists, or NULL unless it can read them all. */
+STACK_OF(X509_INFO) *cert_read_ca_file(const struct cert_folder *f, const char *file);
+
 enum { CERT_AUTHORITIES_MAX = 2 };
 struct cert_authorities {
     const char *name;                                 /* "ca" or "clients-ca" */
     unsigned n;
     struct cert_authority list[CERT_AUTHORITIES_MAX]; /* the newest first: it signs */
+    STACK_OF(X509_CRL) *other_lists;                  /* saved unchanged; may be NULL */
 };
 bool cert_authorities_load(struct cert_authorities *a, const struct cert_folder *f, const char *name);
 /* keys: theirs, too. */

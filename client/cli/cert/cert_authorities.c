@@ -1,6 +1,27 @@
 /* The authorities of a folder: read from and written to DIR/ca.* and DIR/clients-ca.*. */
 #include "client/cli/cert/cert.h"
 
+#include "storage/tls/env_tls_ca_file.h"
+
+STACK_OF(X509_INFO) *cert_read_ca_file(const struct cert_folder *f, const char *file)
+{
+    BIO *text = cert_file_read(f, file);
+    if (text == NULL) {
+        return NULL;
+    }
+    struct tls_ca_damage damage;
+    STACK_OF(X509_INFO) *all = tls_parse_ca_file(text, &damage);
+    BIO_free(text);
+    if (all == NULL) {
+        cert_refuse(file);
+    } else if (tls_describe_ca_damage(damage) != NULL) {
+        cli_error("%s: %s", file, tls_describe_ca_damage(damage));
+        sk_X509_INFO_pop_free(all, X509_INFO_free);
+        return NULL;
+    }
+    return all;
+}
+
 static bool take_certificate(struct cert_authorities *a, X509 *x)
 {
     if (a->n == CERT_AUTHORITIES_MAX) {
@@ -22,6 +43,9 @@ static void take_list(struct cert_authorities *a, X509_CRL *list)
             return;
         }
     }
+    a->other_lists = a->other_lists != NULL ? a->other_lists : sk_X509_CRL_new_null();
+    X509_CRL_up_ref(list);
+    sluice_assert(sk_X509_CRL_push(a->other_lists, list) > 0);
 }
 
 /* Each goes to the certificate that it belongs to. */
@@ -44,12 +68,10 @@ bool cert_authorities_load(struct cert_authorities *a, const struct cert_folder 
     char file[CERT_NAME_MAX];
     *a = (struct cert_authorities){.name = name};
     snprintf(file, sizeof file, "%s.pem", name);
-    BIO *text = cert_file_read(f, file);
-    if (text == NULL) {
+    STACK_OF(X509_INFO) *all = cert_read_ca_file(f, file);
+    if (all == NULL) {
         return false;
     }
-    STACK_OF(X509_INFO) *all = PEM_X509_INFO_read_bio(text, NULL, NULL, (void *)"");
-    BIO_free(text);
     bool ok = true;
     for (int i = 0; ok && i < sk_X509_INFO_num(all); i++) {
         X509 *x = sk_X509_INFO_value(all, i)->x509;
@@ -69,7 +91,7 @@ bool cert_authorities_load(struct cert_authorities *a, const struct cert_folder 
     /* The keys may lie elsewhere: looking needs none. */
     snprintf(file, sizeof file, "%s.key", name);
     if (ok && cert_file_exists(f, file)) {
-        text = cert_file_read(f, file);
+        BIO *text = cert_file_read(f, file);
         ok = text != NULL;
         if (ok) {
             take_keys(a, text);
@@ -111,6 +133,9 @@ bool cert_authorities_save(const struct cert_authorities *a, const struct cert_f
     for (unsigned i = 0; ok && i < a->n; i++) {
         ok = a->list[i].revoked == NULL || PEM_write_bio_X509_CRL(text, a->list[i].revoked) == 1;
     }
+    for (int i = 0; ok && i < sk_X509_CRL_num(a->other_lists); i++) {
+        ok = PEM_write_bio_X509_CRL(text, sk_X509_CRL_value(a->other_lists, i)) == 1;
+    }
     snprintf(file, sizeof file, "%s.pem", a->name);
     return write_pem(f, file, text, ok, false);
 }
@@ -121,6 +146,8 @@ void cert_authorities_free(struct cert_authorities *a)
         cert_authority_free(&a->list[i]);
     }
     a->n = 0;
+    sk_X509_CRL_pop_free(a->other_lists, X509_CRL_free);
+    a->other_lists = NULL;
 }
 
 struct cert_authority *cert_authorities_signer(struct cert_authorities *a, X509 *x)

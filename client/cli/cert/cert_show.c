@@ -53,14 +53,16 @@ static json_t *names_json(X509 *x)
 /* null: no authority or no list of it is known. */
 static json_t *revoked_json(X509 *x, const STACK_OF(X509_INFO) *authorities, X509 *by)
 {
+    bool has_list = false, listed = false;
     for (int i = 0; by != NULL && i < sk_X509_INFO_num(authorities); i++) {
         X509_CRL *list = sk_X509_INFO_value(authorities, i)->crl;
         X509_REVOKED *r;
         if (list != NULL && X509_NAME_cmp(X509_CRL_get_issuer(list), X509_get_subject_name(by)) == 0 && X509_CRL_verify(list, X509_get0_pubkey(by)) == 1) {
-            return json_boolean(X509_CRL_get0_by_cert(list, &r, x) == 1);
+            has_list = true;
+            listed = listed || X509_CRL_get0_by_cert(list, &r, x) == 1;
         }
     }
-    return json_null();
+    return has_list ? json_boolean(listed) : json_null();
 }
 
 static X509 *authority_of(X509 *x, const STACK_OF(X509_INFO) *authorities)
@@ -122,12 +124,12 @@ static void print(const json_t *j, bool early)
 /* Adds what a file says to the list. */
 static bool add_authorities(STACK_OF(X509_INFO) *all, const struct cert_folder *f, const char *file)
 {
-    BIO *text = cert_file_read(f, file);
-    bool ok = text != NULL && PEM_X509_INFO_read_bio(text, all, NULL, (void *)"") != NULL;
-    if (text != NULL && !ok) {
-        cert_refuse(file);
+    STACK_OF(X509_INFO) *more = cert_read_ca_file(f, file);
+    bool ok = more != NULL;
+    while (sk_X509_INFO_num(more) > 0) {
+        sluice_assert(sk_X509_INFO_push(all, sk_X509_INFO_shift(more)) > 0);
     }
-    BIO_free(text);
+    sk_X509_INFO_free(more);
     return ok;
 }
 

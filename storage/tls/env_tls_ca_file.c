@@ -1,0 +1,146 @@
+/* See env_tls_ca_file.h. The lists are removed from a copy of the file, and OpenSSL reads the rest. */
+#include "storage/tls/env_tls_ca_file.h"
+
+#include <ctype.h>
+#include <openssl/err.h>
+#include <openssl/pem.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "proto/base.h"
+
+/* Returns the position after `label` if it starts at p, and otherwise NULL. The zero bytes of
+ * UTF-16 are ignored. */
+static const uint8_t *skip_label(const uint8_t *p, const uint8_t *end, const char *label)
+{
+    for (; *label != '\0'; label++) {
+        if (p == end || *p++ != (uint8_t)*label) {
+            return NULL;
+        }
+        p += p < end && *p == '\0';
+    }
+    return p;
+}
+
+/* The following functions return the position after the object at p, or NULL if there is none. */
+
+static const uint8_t *read_der_list(const uint8_t *p, const uint8_t *end,
+                                    STACK_OF(X509_INFO) * lists)
+{
+    X509_CRL *list = d2i_X509_CRL(NULL, &p, end - p);
+    if (list == NULL) {
+        return NULL;
+    }
+    X509_INFO *info = X509_INFO_new();
+    sluice_assert(info != NULL);
+    info->crl = list;
+    sluice_assert(sk_X509_INFO_push(lists, info) > 0);
+    return p;
+}
+
+static const uint8_t *skip_der_certificate(const uint8_t *p, const uint8_t *end)
+{
+    X509 *certificate = d2i_X509(NULL, &p, end - p);
+    const uint8_t *next = certificate != NULL ? p : NULL;
+    X509_free(certificate);
+    return next;
+}
+
+static const uint8_t *read_pem_list(const uint8_t *p, const uint8_t *end,
+                                    STACK_OF(X509_INFO) * lists)
+{
+    const uint8_t *body = skip_label(p, end, "-----BEGIN X509 CRL-----");
+    const uint8_t *dash = body != NULL ? memchr(body, '-', (size_t)(end - body)) : NULL;
+    const uint8_t *next = dash != NULL ? skip_label(dash, end, "-----END X509 CRL-----") : NULL;
+    if (next == NULL) {
+        return NULL;
+    }
+    size_t size = (size_t)(dash - body) + 1;
+    uint8_t *digits = xmalloc(size), *der = xmalloc(size);
+    int n = 0;
+    for (; body < dash; body++) {
+        digits[n] = *body;
+        n += *body != '\0' && !isspace(*body);
+    }
+    int len = EVP_DecodeBlock(der, digits, n);
+    const uint8_t *at = len > 0 ? der : NULL;
+    while (at != NULL && der + len - at > 2) { /* padding decodes to one or two more bytes */
+        at = read_der_list(at, der + len, lists);
+    }
+    next = at != NULL && at != der ? next : NULL;
+    free(digits);
+    free(der);
+    return next;
+}
+
+/* Moves the readable lists from `text` to `lists`, and leaves line breaks in their place. Returns
+ * the number of BEGIN and END labels of lists that remain. */
+static unsigned extract_lists(uint8_t *text, size_t len, STACK_OF(X509_INFO) * lists, bool *binary)
+{
+    const uint8_t *end = text + len;
+    unsigned labels = 0;
+    bool comment = false, line_is_blank = true;
+    for (uint8_t *p = text; p < end; p++) {
+        const uint8_t *next = NULL;
+        if (*p == (V_ASN1_CONSTRUCTED | V_ASN1_SEQUENCE) && p + 1 < end && p[1] >= 0x80) {
+            next = read_der_list(p, end, lists);
+            next = next != NULL ? next : skip_der_certificate(p, end);
+        } else if (!comment) {
+            next = read_pem_list(p, end, lists);
+            labels += skip_label(p, end, "CRL-----") != NULL;
+        }
+        if (next != NULL) {
+            memset(p, '\n', (size_t)(next - p));
+            p += next - p - 1;
+        }
+        /* All DER has the tags of an integer and an object identifier, which text never has. */
+        *binary = *binary || (*p == V_ASN1_INTEGER || *p == V_ASN1_OBJECT);
+        comment = *p != '\n' && (comment || (line_is_blank && *p == '#'));
+        line_is_blank = *p == '\n' || (line_is_blank && (*p == '\0' || *p >= 0x80 || isspace(*p)));
+    }
+    return labels;
+}
+
+static int refuse_password(char *buffer, int size, int writing, void *arg)
+{
+    (void)size, (void)writing, (void)arg;
+    buffer[0] = '\0';
+    return 0;
+}
+
+STACK_OF(X509_INFO) * tls_parse_ca_file(BIO *file, struct tls_ca_damage *damage)
+{
+    const char *data = NULL;
+    size_t len = (size_t)BIO_get_mem_data(file, &data);
+    uint8_t *text = xmalloc(len + 1);
+    if (len > 0) {
+        memcpy(text, data, len);
+    }
+    STACK_OF(X509_INFO) *all = sk_X509_INFO_new_null();
+    sluice_assert(all != NULL);
+    *damage = (struct tls_ca_damage){0};
+    unsigned skipped = (extract_lists(text, len, all, &damage->binary) + 1) / 2;
+    ERR_clear_error();
+    BIO *rest = BIO_new_mem_buf(text, (int)len);
+    STACK_OF(X509_INFO) *plain =
+        rest != NULL ? PEM_X509_INFO_read_bio(rest, NULL, refuse_password, NULL) : NULL;
+    BIO_free(rest);
+    explicit_bzero(text, len); /* the file may also hold a key */
+    free(text);
+    for (int i = 0; i < sk_X509_INFO_num(plain); i++) {
+        skipped -= skipped > 0 && sk_X509_INFO_value(plain, i)->crl != NULL;
+    }
+    damage->pem_list = skipped > 0;
+    while (plain != NULL && sk_X509_INFO_num(all) > 0) {
+        sluice_assert(sk_X509_INFO_push(plain, sk_X509_INFO_shift(all)) > 0);
+    }
+    sk_X509_INFO_pop_free(all, X509_INFO_free);
+    return plain;
+}
+
+const char *tls_describe_ca_damage(struct tls_ca_damage damage)
+{
+    return damage.pem_list ? "a revocation list in PEM format is damaged"
+           : damage.binary ? "it has binary data that is not a complete revocation list in DER"
+                           : NULL;
+}
