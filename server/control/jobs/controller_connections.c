@@ -335,7 +335,8 @@ static int encode_connection(struct connection_change *x, const Sluice__Connecti
 {
     Sluice__Connection next = *x->m->connection;
     uint8_t sealed[KEYRING_PLAIN_MAX + KEYRING_BLOB];
-    next.updated_ms = controller_time(x->c);
+    /* It is also the connection's version. */
+    next.updated_ms = max_u64(controller_time(x->c), old != NULL ? old->updated_ms + 1 : 0);
     /* With its old age, a connection of another kind could displace the one that a job uses. */
     next.created_ms = old != NULL && old->kind == next.kind ? old->created_ms : next.updated_ms;
     bool has_secret = old != NULL && s3_auth_get(&next) != S3_AUTH_WORKER;
@@ -459,6 +460,9 @@ static int make_entry(struct connection_change *x)
     Sluice__Connection *old = read_connection(x->before);
     int code =
         old == NULL ? SLUICE_E_CORRUPT
+        : x->m->version != 0 && x->m->version != old->updated_ms
+            ? err_code(SLUICE_E_REFUSED, x->err,
+                       "connection %s was changed concurrently: read it again and retry", name)
         : old->kind != x->m->connection->kind && job != NULL
             ? err_code(SLUICE_E_IN_USE, x->err,
                        "connection %s is used by %s: its kind cannot change", name, job->name)

@@ -1,5 +1,5 @@
 // The page that creates or edits a connection. The API never returns a stored secret.
-import { call } from "../api";
+import { ApiError, call } from "../api";
 import { fill, h } from "../dom";
 import type { Page } from "../live";
 import { may } from "../may";
@@ -102,7 +102,7 @@ function renderForm(where: Where, descriptors: Descriptors, opened: Connection |
   showKind();
   if (stored) load(stored);
 
-  /** Connections have no version that a request could assert, so this compares their times. */
+  /** Throws, and shows the current settings, if the connection has changed since `before`. */
   const checkUnchanged = async (before: Connection): Promise<void> => {
     const current = (await listConnections(before.name))[0]!;
     if (current.updated_ms === before.updated_ms) return;
@@ -131,10 +131,16 @@ function renderForm(where: Where, descriptors: Descriptors, opened: Connection |
     const typed = secret.element.hidden ? "" : secret.control.value;
     if (!stored && connection.user !== "" && typed === "")
       throw new FieldError("secret", `Enter the secret of user ${connection.user}.`);
-    await call("connection_change", {
-      change: stored ? "UPDATE" : "CREATE",
-      connection: { ...connection, name: stored?.name ?? name.control.value, secret: typed },
-    });
+    try {
+      await call("connection_change", {
+        change: stored ? "UPDATE" : "CREATE",
+        connection: { ...connection, name: stored?.name ?? name.control.value, secret: typed },
+        version: stored?.updated_ms ?? 0,
+      });
+    } catch (e) {
+      if (stored && e instanceof ApiError && e.code === "REFUSED") await checkUnchanged(stored);
+      throw e;
+    }
     return "#/connections";
   };
   const ordered = fields.flatMap((f) =>

@@ -28,6 +28,8 @@ interface Change {
   key?: AccessKey;
   jobs: string[];
   unlisted_jobs: number;
+  created_keys: string[];
+  unlisted_keys: number;
 }
 interface Description {
   users: User[];
@@ -62,6 +64,17 @@ const jobsCard = ({ jobs, unlisted_jobs }: Change): HTMLElement | false =>
     unlisted_jobs > 0 && h("p.quiet", {}, `${unlisted_jobs} that you may not view`),
   );
 
+const createdKeysCard = ({ created_keys, unlisted_keys }: Change): HTMLElement | false =>
+  created_keys.length + unlisted_keys > 0 &&
+  h(
+    "section.card.spaced",
+    {},
+    h("h2", {}, "Access keys that this person created"),
+    h("p", {}, "Those of other users remain valid until you disable them."),
+    created_keys.map((key) => h("div", {}, h("code", {}, key))),
+    unlisted_keys > 0 && h("p.quiet", {}, `${unlisted_keys} of users whom you may not view`),
+  );
+
 export function user(where: Where, name: string): Page {
   const isSubject = name.includes("#");
   const errorView = errorBanner();
@@ -78,7 +91,7 @@ export function user(where: Where, name: string): Page {
       const done = await call<Change>("access_change", { kind, user: name, ...more });
       errorView.show(null);
       if (kind !== "USER_DELETE") draw(done.user);
-      if (kind === "USER_DISABLE") fill(notice, jobsCard(done));
+      if (kind === "USER_DISABLE") fill(notice, [jobsCard(done), createdKeysCard(done)]);
       return done;
     } catch (e) {
       errorView.show(e as ApiError);
