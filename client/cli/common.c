@@ -8,6 +8,7 @@
 #include <time.h>
 
 #include "client/cli/account.h"
+#include "client/cli/printable.h"
 #include "client/cli/request_busy.h"
 #include "client/common/moment.h"
 #include "client/lib/limit_warning.h"
@@ -21,12 +22,11 @@ int cli_error(const char *format, ...)
 {
     va_list args;
     va_start(args, format);
-    flockfile(stderr); /* threads may fail at the same time */
-    fputs("sluice: ", stderr);
-    vfprintf(stderr, format, args);
-    fputc('\n', stderr);
-    funlockfile(stderr);
+    char *text;
+    sluice_assert(vasprintf(&text, format, args) >= 0);
     va_end(args);
+    cli_print_diagnostic("sluice: %s", text);
+    free(text);
     return CLI_FAILED;
 }
 
@@ -37,7 +37,7 @@ int cli_failed(struct cli *c, const char *what, int code, enum sluice_outcome ou
                   code == SLUICE_E_KEY_STATE;
     bool alone = code == SLUICE_E_NOT_FOUND || (of_key && message[0] != '\0');
     if (alone) { /* the code's text would only say the same of anything */
-        fprintf(stderr, "sluice: %s: %s\n", what, code == SLUICE_E_NOT_FOUND ? cli_missing(c, message, missing) : message);
+        cli_print_diagnostic("sluice: %s: %s", what, code == SLUICE_E_NOT_FOUND ? cli_missing(c, message, missing) : message);
     } else {
         char exists[160];
         message = strcmp(message, sluice_error_text(code)) == 0 ? "" : message;
@@ -45,10 +45,10 @@ int cli_failed(struct cli *c, const char *what, int code, enum sluice_outcome ou
             snprintf(exists, sizeof exists, "%.128s", c->words[c->n_words - 1]);
             message = exists;
         }
-        fprintf(stderr, "sluice: %s: %s%s%s%s\n", what, sluice_error_text(code), message[0] != '\0' ? " (" : "", message, message[0] != '\0' ? ")" : "");
+        cli_print_diagnostic("sluice: %s: %s%s%s%s", what, sluice_error_text(code), message[0] != '\0' ? " (" : "", message, message[0] != '\0' ? ")" : "");
     }
     if (hint[0] != '\0') {
-        fprintf(stderr, "  %s\n", hint);
+        cli_print_diagnostic("  %s", hint);
     }
     if (outcome == SLUICE_UNKNOWN) {
         fputs("  The outcome is unknown: the request may have been applied.\n", stderr);
@@ -233,17 +233,20 @@ int cli_ask(struct cli *c, enum frame_kind kind, const ProtobufCMessage *message
 }
 
 static int request(struct cli *c, enum frame_kind kind, const ProtobufCMessage *message,
-                   const struct sluice_call_options *o, bool while_busy, void *reply_out)
+                   const struct sluice_call_options *o, int expected, void *reply_out)
 {
     if (!cli_open(c)) {
         return CLI_FAILED;
     }
     struct asked a;
     ask(c, kind, message, o, &a);
-    while (while_busy && a.code == SLUICE_E_BUSY) {
+    while (expected == SLUICE_E_BUSY && a.code == SLUICE_E_BUSY) {
         fprintf(stderr, "%s\n", a.message);
         cli_sleep(c, 200);
         ask(c, kind, message, o, &a);
+    }
+    if (expected == SLUICE_E_REFUSED && a.code == SLUICE_E_REFUSED) {
+        return CLI_REFUSED;
     }
     if (cli_accepts_existing(c, a.code, a.message)) {
         return CLI_EXISTS;
@@ -260,7 +263,13 @@ static int request(struct cli *c, enum frame_kind kind, const ProtobufCMessage *
 int cli_request(struct cli *c, enum frame_kind kind, const ProtobufCMessage *message,
                 const struct sluice_call_options *o, void *reply_out)
 {
-    return request(c, kind, message, o, false, reply_out);
+    return request(c, kind, message, o, 0, reply_out);
+}
+
+int cli_request_unless_refused(struct cli *c, enum frame_kind kind, const ProtobufCMessage *message,
+                               void *reply_out)
+{
+    return request(c, kind, message, NULL, SLUICE_E_REFUSED, reply_out);
 }
 
 int cli_request_while_busy(struct cli *c, enum frame_kind kind, const ProtobufCMessage *message,
@@ -268,7 +277,7 @@ int cli_request_while_busy(struct cli *c, enum frame_kind kind, const ProtobufCM
 {
     struct sluice_call_options options = *o;
     options.no_busy_wait = true;
-    return request(c, kind, message, &options, true, reply_out);
+    return request(c, kind, message, &options, SLUICE_E_BUSY, reply_out);
 }
 
 void cli_free(void *message)
@@ -531,8 +540,9 @@ json_t *cli_ids(const uint32_t *ids, size_t n)
 
 void cli_print_json(json_t *j)
 {
-    json_dumpf(j, stdout, JSON_COMPACT);
-    putchar('\n');
+    char *text = json_dumps(j, JSON_COMPACT);
+    cli_print_document(text != NULL ? text : "");
+    free(text);
     json_decref(j);
 }
 

@@ -1,5 +1,6 @@
 /* sluice policy ...: policies, and whom they are attached to. */
 #include "client/cli/cli.h"
+#include "client/cli/printable.h"
 
 #include <stdlib.h>
 
@@ -67,7 +68,7 @@ static int show(struct cli *c)
         cli_print_json(json_pack("{s:s, s:s, s:o, s:o, s:o}", "name", p->name, "account", p->account, "users", names_json(p->users, p->n_users), "endpoints",
                                  names_json(p->endpoints, p->n_endpoints), "document", document != NULL ? document : json_null()));
     } else {
-        puts(reply->policies[0]->document); /* as it was given: it can be changed and set again */
+        cli_print_document(reply->policies[0]->document); /* as it was given: it can be changed and set again */
     }
     cli_free(reply);
     return status;

@@ -5,6 +5,7 @@
 
 #include "client/cli/access/role.h"
 #include "client/cli/existing.h"
+#include "client/cli/printable.h"
 #include "client/common/json_values.h"
 #include "proto/util/str.h"
 #include "proto/util/strbuf.h"
@@ -146,13 +147,14 @@ static void print_provider(const struct cli *c, const Sluice__OidcProvider *p)
            : p->ca[0] != '\0' ? "from the issuer, with a private CA"
                               : "from the issuer");
     for (size_t i = 0; i < p->n_client_ids; i++) {
-        printf("client id   %s\n", p->client_ids[i]);
+        cli_print_line("client id   %s", p->client_ids[i]);
     }
     if (p->sign_in_client[0] != '\0') {
-        printf("sign-in     %s%s\n", p->sign_in_client, p->has_secret ? ", with a secret" : "");
+        cli_print_line("sign-in     %s%s", p->sign_in_client,
+                       p->has_secret ? ", with a secret" : "");
     }
     if (p->scopes[0] != '\0') {
-        printf("scopes      %s\n", p->scopes);
+        cli_print_line("scopes      %s", p->scopes);
     }
 }
 

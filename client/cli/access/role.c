@@ -5,6 +5,7 @@
 
 #include "client/cli/access/provider.h"
 #include "client/cli/existing.h"
+#include "client/cli/printable.h"
 #include "client/common/json_values.h"
 #include "proto/iam.h"
 #include "proto/jobs/descriptor.h"
@@ -295,7 +296,7 @@ static int print_inline_policy(struct cli *c)
     m.policy = STRING(c->words[1]);
     int status = cli_iam_send(c, "GetRolePolicy", m, &reply);
     if (status == CLI_DONE && reply->roles[0]->n_inline_policies > 0) {
-        puts(reply->roles[0]->inline_policies[0]->value);
+        cli_print_document(reply->roles[0]->inline_policies[0]->value);
     }
     cli_free(reply);
     return status;

@@ -5,6 +5,7 @@
 #include <strings.h>
 
 #include "client/cli/existing.h"
+#include "client/cli/printable.h"
 #include "proto/iam.h"
 #include "proto/subject_name.h"
 
@@ -58,7 +59,8 @@ static void print_user(const Sluice__UserInfo *u)
 {
     char created[32];
     cli_time_text(u->created_ms, created);
-    printf("name        %s\naccount     %s\nstatus      %s\ncreated     %s\n", u->name, u->account, u->disabled ? "disabled" : "enabled", created);
+    cli_print_line("name        %s", u->name);
+    printf("account     %s\nstatus      %s\ncreated     %s\n", u->account, u->disabled ? "disabled" : "enabled", created);
     for (size_t i = 0; i < u->n_keys; i++) {
         cli_time_text(u->keys[i]->created_ms, created);
         printf("%-12s%s %s, created %s\n", i == 0 ? "keys" : "", u->keys[i]->id, u->keys[i]->disabled ? "disabled" : "enabled", created);
@@ -91,7 +93,7 @@ static void print_acls(const char *label, const Sluice__KafkaAcls *all)
     for (size_t i = 0; all != NULL && i < all->n_acls; i++) {
         struct strbuf line = {0};
         kafka_acl_format(all->acls[i], &line);
-        printf("%-12s%s\n", i == 0 ? label : "", line.data);
+        cli_print_line("%-12s%s", i == 0 ? label : "", line.data);
         strbuf_free(&line);
     }
 }
@@ -195,10 +197,16 @@ static void print_disabled(const struct cli *c, const Sluice__AccessReply *reply
         }
         json_object_set_new(user, "jobs", jobs);
         json_object_set_new(user, "unlisted_jobs", json_integer(reply->unlisted_jobs));
+        json_t *keys = json_array();
+        for (size_t i = 0; i < reply->n_created_keys; i++) {
+            json_array_append_new(keys, json_string(reply->created_keys[i]));
+        }
+        json_object_set_new(user, "created_keys", keys);
+        json_object_set_new(user, "unlisted_keys", json_integer(reply->unlisted_keys));
         cli_print_json(user);
         return;
     }
-    fprintf(stderr, "disabled %s\n", reply->user->name);
+    cli_print_diagnostic("disabled %s", reply->user->name);
     if (reply->user->disabled_ms == 0) {
         fputs("Below feature level 16, their role sessions may continue.\n", stderr);
     }
@@ -211,6 +219,17 @@ static void print_disabled(const struct cli *c, const Sluice__AccessReply *reply
     }
     if (reply->unlisted_jobs > 0) {
         fprintf(stderr, "(%u that you may not describe)\n", reply->unlisted_jobs);
+    }
+    fflush(stdout); /* scripts read the jobs from it, so the keys go to standard error */
+    if (reply->n_created_keys + reply->unlisted_keys > 0) {
+        fputs("They created these access keys (ACCOUNT/USER/KEY). Those of other users remain valid "
+              "until\nyou run 'sluice user key disable USER KEY --account ACCOUNT':\n", stderr);
+    }
+    for (size_t i = 0; i < reply->n_created_keys; i++) {
+        fprintf(stderr, "%s\n", reply->created_keys[i]);
+    }
+    if (reply->unlisted_keys > 0) {
+        fprintf(stderr, "(%u of users whom you may not describe)\n", reply->unlisted_keys);
     }
 }
 
@@ -285,8 +304,8 @@ const struct cli_command cli_user_disable = {
     "NAME",
     1,
     1,
-    "Disable a user. Their credentials and role sessions stop working, and the jobs that they "
-    "created or last updated are listed.",
+    "Disable a user. Their credentials and role sessions stop working. The command lists the "
+    "jobs that they created or last updated, and the access keys that they created.",
     {OPTION_PROVIDER, OPTION_ACCOUNT},
     disable};
 

@@ -8,6 +8,8 @@
 #include <string.h>
 
 #include "client/cli/jobs/job_options.h"
+#include "client/cli/printable.h"
+#include "client/cli/request_busy.h"
 #include "proto/connection.h"
 #include "proto/jobs/destination.h"
 #include "proto/jobs/s3_auth.h"
@@ -19,6 +21,8 @@
 #define CHANGE(name) SLUICE__CONNECTION_CHANGE__CHANGE__##name
 #define TLS(name) SLUICE__CONNECTION__TLS__##name
 #define SECRET_VARIABLE CLI_SECRET_VARIABLE
+
+enum { UPDATE_ATTEMPTS_MAX = 100, UNCHANGED_READS_MAX = 20, LAG_WAIT_MS = 100 };
 
 /* Reads the connection's secret from --secret-file or the environment, or, if `interactive`, from
  * the terminal. Prints an error and returns NULL on failure. */
@@ -54,7 +58,7 @@ static void print_warning(const Sluice__Connection *x)
     char buffer[CONNECTION_WARNING_MAX];
     const char *warning = get_warning(x, buffer);
     if (warning[0] != '\0') {
-        fprintf(stderr, "warning: %s\n", warning);
+        cli_print_diagnostic("warning: %s", warning);
     }
 }
 
@@ -82,14 +86,15 @@ static void print_connection(const Sluice__Connection *x)
     char created[32], updated[32];
     cli_time_text(x->created_ms, created);
     cli_time_text(x->updated_ms, updated);
-    printf("name      %s\nkind      %s%s\naddress   %s\n", x->name, connection_noun(x->kind),
-           x->by_default ? ", the default" : "", x->address);
+    printf("name      %s\nkind      %s%s\n", x->name, connection_noun(x->kind),
+           x->by_default ? ", the default" : "");
+    cli_print_line("address   %s", x->address);
     const char *const optional[][2] = {{"user", x->user},           {"auth", x->auth},
                                        {"region", x->region},       {"warehouse", x->warehouse},
                                        {"oauth-url", x->oauth_url}, {"scope", x->oauth_scope}};
     for (size_t i = 0; i < ARRAY_LEN(optional); i++) {
         if (optional[i][1][0] != '\0') {
-            printf("%-9s %s\n", optional[i][0], optional[i][1]);
+            cli_print_line("%-9s %s", optional[i][0], optional[i][1]);
         }
     }
     printf("tls       %s%s\n", securities[connection_get_security(x)].description,
@@ -171,17 +176,13 @@ const struct cli_command cli_connection_describe = {
 
 /* ---- create, update and delete ---- */
 
-static int send_change(struct cli *c, Sluice__ConnectionChange__Change what, Sluice__Connection *x,
-                       const char *done)
+/* Prints the result of a change, and frees the reply. */
+static int print_change(struct cli *c, Sluice__ConnectionChange__Change what,
+                        const Sluice__Connection *x, Sluice__ConnectionReply *reply)
 {
-    Sluice__ConnectionChange m = SLUICE__CONNECTION_CHANGE__INIT;
-    Sluice__ConnectionReply *reply;
-    m.change = what;
-    m.connection = x;
-    int status = cli_request(c, FRAME_CONNECTION_CHANGE, &m.base, NULL, &reply);
-    if (status != CLI_DONE) {
-        return status;
-    }
+    const char *done = what == CHANGE(CREATE)   ? "created"
+                       : what == CHANGE(UPDATE) ? "updated"
+                                                : "deleted";
     if (!c->json) {
         fprintf(stderr, "%s connection %s\n", done, x->name);
         print_warning(reply->connection);
@@ -192,6 +193,19 @@ static int send_change(struct cli *c, Sluice__ConnectionChange__Change what, Slu
     }
     cli_free(reply);
     return CLI_DONE;
+}
+
+/* `version` is that of the stored connection, or 0. */
+static int send_change(struct cli *c, Sluice__ConnectionChange__Change what, Sluice__Connection *x,
+                       uint64_t version)
+{
+    Sluice__ConnectionChange m = SLUICE__CONNECTION_CHANGE__INIT;
+    Sluice__ConnectionReply *reply;
+    m.change = what;
+    m.connection = x;
+    m.version = version;
+    int status = cli_request(c, FRAME_CONNECTION_CHANGE, &m.base, NULL, &reply);
+    return status == CLI_DONE ? print_change(c, what, x, reply) : status;
 }
 
 /* Sets x->tls from --verify and --no-verify. Without them an opt-out ends when the address or the
@@ -259,36 +273,88 @@ static bool apply_options(struct cli *c, Sluice__Connection *x, const Sluice__Co
     return true;
 }
 
-/* Frees x. */
-static int create_or_update(struct cli *c, const Sluice__Connection *stored, Sluice__Connection *x,
-                            const char *done)
+static void free_connection(Sluice__Connection *x)
 {
-    int status = CLI_USAGE;
-    if (apply_options(c, x, stored)) {
-        status = send_change(c, stored == NULL ? CHANGE(CREATE) : CHANGE(UPDATE), x, done);
-    }
     if (x->secret[0] != '\0') {
         explicit_bzero(x->secret, strlen(x->secret));
     }
     cli_free(x);
-    return status;
 }
 
 static int run_create(struct cli *c)
 {
     Sluice__Connection *x = job_message_create(&sluice__connection__descriptor);
     job_string_set(&x->name, c->words[0], strlen(c->words[0]));
-    return create_or_update(c, NULL, x, "created");
+    int status = apply_options(c, x, NULL) ? send_change(c, CHANGE(CREATE), x, 0) : CLI_USAGE;
+    free_connection(x);
+    return status;
+}
+
+/* Moves the update x from the version `read` to `current`: each setting that it leaves unchanged
+ * gets the current value. The options cannot be applied again, since they may have read a pipe. */
+static bool rebase_update(struct cli *c, Sluice__Connection *x, const Sluice__Connection *read,
+                          const Sluice__Connection *current)
+{
+    const ProtobufCMessageDescriptor *d = x->base.descriptor;
+    for (const ProtobufCFieldDescriptor *f = d->fields; f < d->fields + d->n_fields; f++) {
+        char **own = (char **)((char *)x + f->offset);
+        if (f->type == PROTOBUF_C_TYPE_STRING &&
+            strcmp(*own, *(char *const *)((const char *)read + f->offset)) == 0) {
+            const char *value = *(char *const *)((const char *)current + f->offset);
+            job_string_set(own, value, strlen(value));
+        }
+    }
+    x->kind = x->kind == read->kind ? current->kind : x->kind;
+    x->by_default = x->by_default == read->by_default ? current->by_default : x->by_default;
+    return apply_tls_options(c, x, current);
+}
+
+/* Sends the update x of the connection in *read, which it replaces after each conflict. */
+static int send_update(struct cli *c, Sluice__Connection *x, Sluice__ConnectionListReply **read)
+{
+    unsigned unchanged = 0;
+    for (unsigned attempt = 1; attempt < UPDATE_ATTEMPTS_MAX; attempt++) {
+        Sluice__ConnectionChange m = SLUICE__CONNECTION_CHANGE__INIT;
+        Sluice__ConnectionReply *reply;
+        m.change = CHANGE(UPDATE);
+        m.connection = x;
+        m.version = (*read)->connections[0]->updated_ms;
+        int status = cli_request_unless_refused(c, FRAME_CONNECTION_CHANGE, &m.base, &reply);
+        if (status != CLI_REFUSED) {
+            return status == CLI_DONE ? print_change(c, m.change, x, reply) : status;
+        }
+        Sluice__ConnectionListReply *current;
+        status = fetch_connections(c, x->name, &current);
+        if (status != CLI_DONE) {
+            return status;
+        }
+        if (current->connections[0]->updated_ms <= m.version) {
+            cli_free(current);
+            if (++unchanged == UNCHANGED_READS_MAX) {
+                break;
+            }
+            cli_sleep(c, LAG_WAIT_MS); /* the node may lag behind the controller's leader */
+            continue;
+        }
+        bool valid = rebase_update(c, x, (*read)->connections[0], current->connections[0]);
+        cli_free(*read);
+        *read = current;
+        if (!valid) {
+            return CLI_USAGE;
+        }
+    }
+    return send_change(c, CHANGE(UPDATE), x, (*read)->connections[0]->updated_ms);
 }
 
 static int run_update(struct cli *c)
 {
-    Sluice__ConnectionListReply *reply;
-    int status = fetch_connections(c, c->words[0], &reply);
+    Sluice__ConnectionListReply *read;
+    int status = fetch_connections(c, c->words[0], &read);
     if (status == CLI_DONE) {
-        const Sluice__Connection *stored = reply->connections[0];
-        status = create_or_update(c, stored, message_clone(&stored->base), "updated");
-        cli_free(reply);
+        Sluice__Connection *x = message_clone(&read->connections[0]->base);
+        status = apply_options(c, x, read->connections[0]) ? send_update(c, x, &read) : CLI_USAGE;
+        free_connection(x);
+        cli_free(read);
     }
     return status;
 }
@@ -297,7 +363,7 @@ static int run_delete(struct cli *c)
 {
     Sluice__Connection x = SLUICE__CONNECTION__INIT;
     x.name = TEXT(c->words[0]);
-    return send_change(c, CHANGE(DELETE), &x, "deleted");
+    return send_change(c, CHANGE(DELETE), &x, 0);
 }
 
 struct cli_command cli_connection_create = {

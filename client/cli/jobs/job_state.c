@@ -1,5 +1,6 @@
 /* job_state.c: displays the status of jobs, and their logs. */
 #include "client/cli/jobs/job.h"
+#include "client/cli/printable.h"
 
 #include <errno.h>
 #include <inttypes.h>
@@ -196,7 +197,7 @@ void cli_job_print_origin(const Sluice__JobInfo *job)
                job->mapping != NULL ? "the role of its function" : job->role,
                falls_back ? ", or without one as " : "", falls_back ? job->owner->user : "");
         if (job->owner->bound_output_role != 0) {
-            printf("writes as   %s\n", job->output_role);
+            cli_print_line("writes as   %s", job->output_role);
         }
         return;
     }
@@ -225,6 +226,7 @@ static void print_line(const Sluice__Item *item, void *arg)
                                      "text", line->text));
         } else {
             utf8_tame(line->text, strlen(line->text), "\t");
+            utf8_tame(line->worker, strlen(line->worker), "");
             printf("%s %s: %s\n", time, line->worker, line->text);
         }
     }

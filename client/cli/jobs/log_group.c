@@ -4,6 +4,7 @@
 #include <inttypes.h>
 
 #include "client/cli/existing.h"
+#include "client/cli/printable.h"
 #include "client/cli/streams/stream_loss.h"
 #include "proto/log_group.h"
 #include "proto/retention.h"
@@ -215,10 +216,10 @@ static void print_log_group(const struct cli *c, const Sluice__LogGroup *g,
            units_format_size(g->max_bytes, text));
     printf("events:     %" PRIu64 " stored, %" PRIu64 " removed for their age or the size limit\n",
            events, p->first_offset);
-    printf("key:        %s\n", g->key[0] != '\0' ? g->key : "the cluster's own");
+    cli_print_line("key:        %s", g->key[0] != '\0' ? g->key : "the cluster's own");
     printf("protected:  %s\n", g->deletion_protected ? "yes" : "no");
     for (size_t i = 0; i < g->n_tags; i++) {
-        printf("tag:        %s=%s\n", g->tags[i]->key, g->tags[i]->value);
+        cli_print_line("tag:        %s=%s", g->tags[i]->key, g->tags[i]->value);
     }
 }
 

@@ -8,6 +8,7 @@
 #include <string.h>
 
 #include "client/cli/jobs/job_options.h"
+#include "client/cli/printable.h"
 #include "client/common/column_text.h"
 #include "proto/jobs/defaults.h"
 #include "proto/utf8.h"
@@ -87,7 +88,7 @@ static int run_list(struct cli *c)
 static void print_settings(const Sluice__JobInfo *job)
 {
     char *from = join_input_names(query_settings(job));
-    printf("from        %s\n", from);
+    cli_print_line("from        %s", from);
     free(from);
     cli_job_print_settings(job);
 }

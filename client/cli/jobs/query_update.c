@@ -11,6 +11,7 @@
 #include "client/common/program_path.h"
 #include "proto/jobs/defaults.h"
 #include "proto/message.h"
+#include "proto/utf8.h"
 
 /* Decides the engine of an update, after the options were applied to `q`. New statements get the
  * newest one. Sets *plan if the engine may change. Returns false after printing an error. */
@@ -104,7 +105,10 @@ static void print_preview(const json_t *preview, FILE *to)
         const char *label, *text;
         if (json_unpack(json_array_get(summary, i), "{s:s, s:s}", "label", &label, "text", &text) ==
             0) {
-            fprintf(to, "%-11s %s\n", label, text);
+            char *printable = xstrdup(text);
+            utf8_tame(printable, strlen(printable), "\t\n");
+            fprintf(to, "%-11s %s\n", label, printable);
+            free(printable);
         }
     }
     fflush(to);

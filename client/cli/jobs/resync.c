@@ -3,6 +3,7 @@
 #include <strings.h>
 
 #include "client/cli/jobs/query.h"
+#include "client/cli/printable.h"
 #include "client/cli/streams/app.h"
 #include "client/cli/undo.h"
 #include "proto/compaction.h"
@@ -98,8 +99,8 @@ static int request_resync(struct cli *c, const Sluice__JobInfo *job)
     if (c->json) {
         cli_print_json(json_pack("{s:s}", "resynchronizing", job->name));
     } else {
-        fprintf(stderr, "delivery %s will empty table %s and fill it again%s\n", job->name,
-                job->delivery->table->name, job->paused ? " when it is resumed" : "");
+        cli_print_diagnostic("delivery %s will empty table %s and fill it again%s", job->name,
+                             job->delivery->table->name, job->paused ? " when it is resumed" : "");
     }
     cli_free(reply);
     return CLI_DONE;

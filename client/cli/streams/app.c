@@ -2,6 +2,7 @@
  * instances share the shards of streams. */
 #include "client/cli/streams/app.h"
 #include "client/cli/jobs/job.h"
+#include "client/cli/printable.h"
 
 #include <stdlib.h>
 #include <string.h>
@@ -257,18 +258,19 @@ static void print_info(const struct app_description *d)
         printf("behind   unknown: some shards did not respond\n");
     }
     for (size_t i = 0; i < x->n_workers; i++) {
-        printf("instance %s: %u shards, last seen %s ago\n", x->workers[i]->name,
-               x->workers[i]->leases, cli_duration(x->workers[i]->seen_ms_ago, behind));
+        cli_print_line("instance %s: %u shards, last seen %s ago", x->workers[i]->name,
+                       x->workers[i]->leases, cli_duration(x->workers[i]->seen_ms_ago, behind));
     }
     for (size_t i = 0; i < d->n_leases; i++) {
         const Sluice__Lease *l = d->leases[i];
         if (l->still_ms != 0) {
-            printf("stalled  shard %u of %s: instance %s has not checkpointed for %s\n",
-                   l->id->shard, l->id->stream, l->worker, cli_duration(l->still_ms, behind));
+            cli_print_line("stalled  shard %u of %s: instance %s has not checkpointed for %s",
+                           l->id->shard, l->id->stream, l->worker,
+                           cli_duration(l->still_ms, behind));
         }
     }
     for (size_t i = 0; i < x->n_notes; i++) {
-        printf("note     %s\n", x->notes[i]);
+        cli_print_line("note     %s", x->notes[i]);
     }
     json_decref(j);
 }

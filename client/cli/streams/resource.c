@@ -1,5 +1,6 @@
 /* sluice stream tag|policy: what a stream, or one of its consumers, carries beside. */
 #include "client/cli/cli.h"
+#include "client/cli/printable.h"
 
 #include <stdlib.h>
 
@@ -163,7 +164,7 @@ static int policy(struct cli *c)
         json_t *j = json_loads(reply->policy, 0, NULL);
         cli_print_json(json_pack("{s:o}", "policy", j != NULL ? j : json_null()));
     } else if (file == NULL && !drop && reply->policy[0] != '\0') {
-        puts(reply->policy);
+        cli_print_document(reply->policy);
     } else {
         fprintf(stderr, "%s\n",
                 drop           ? "deleted the policy"

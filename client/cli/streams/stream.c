@@ -1,6 +1,7 @@
 /* sluice stream create|update|list|describe|delete|encrypt */
 #include "client/cli/streams/stream_compaction.h"
 #include "client/cli/existing.h"
+#include "client/cli/printable.h"
 #include "client/cli/streams/stream_config.h"
 #include "client/cli/streams/stream_formats.h"
 #include "client/cli/streams/stream_keys.h"
@@ -113,7 +114,7 @@ static int print_stream(struct cli *c, const Sluice__StreamInfo *s)
                key); /* the name may mean another one by now */
     }
     for (size_t i = 0; i < s->n_tags; i++) {
-        printf("%-12s%s = %s\n", i == 0 ? "tags" : "", s->tags[i]->key, s->tags[i]->value);
+        cli_print_line("%-12s%s = %s", i == 0 ? "tags" : "", s->tags[i]->key, s->tags[i]->value);
     }
     return CLI_DONE;
 }

@@ -1,5 +1,6 @@
 /* sluice stream formats: shows or declares how readers decode a stream's keys and values. */
 #include "client/cli/streams/stream_formats.h"
+#include "client/cli/printable.h"
 
 #include <stdlib.h>
 #include <string.h>
@@ -32,7 +33,7 @@ void stream_formats_add_json(json_t *object, const Sluice__RecordFormats *format
 static void print_notation(const Sluice__RecordFormats *formats)
 {
     json_t *text = notation_to_json(formats);
-    printf("formats     %s\n", json_string_value(text));
+    cli_print_line("formats     %s", json_string_value(text));
     json_decref(text);
 }
 
@@ -55,10 +56,10 @@ static void print_declaration(const struct cli *c, const Sluice__RecordFormats *
     }
     print_notation(formats);
     if (key[0] != '\0') {
-        printf("keys        %s\n", key);
+        cli_print_line("keys        %s", key);
     }
     if (value[0] != '\0') {
-        printf("values      %s\n", value);
+        cli_print_line("values      %s", value);
     }
 }
 
@@ -114,11 +115,12 @@ void job_formats_print(const json_t *sources)
         const char *stream = json_string_value(json_object_get(source, "stream"));
         const char *formats = json_string_value(json_object_get(source, "formats"));
         const char *next = json_string_value(json_object_get(source, "after_update"));
-        printf("%-12s%s: %s\n", i == 0 ? "formats" : "", stream[0] != '\0' ? stream : "direct puts",
-               formats);
+        cli_print_line("%-12s%s: %s", i == 0 ? "formats" : "",
+                       stream[0] != '\0' ? stream : "direct puts", formats);
         if (next != NULL) {
-            printf("%-12sthe stream's declaration has changed; the job's next update uses %s\n", "",
-                   strcmp(next, formats) != 0 ? next : "its new schema");
+            cli_print_line(
+                "%-12sthe stream's declaration has changed; the job's next update uses %s", "",
+                strcmp(next, formats) != 0 ? next : "its new schema");
         }
     }
 }

@@ -1,5 +1,6 @@
 /* stream_topic.c: see stream_topic.h. */
 #include "client/cli/streams/stream_topic.h"
+#include "client/cli/printable.h"
 
 #include <inttypes.h>
 #include <string.h>
@@ -234,8 +235,8 @@ void stream_topic_print(const Sluice__StreamInfo *s)
         return;
     }
     if (migration_source(s) != NULL) {
-        printf("migrating   from %s; producers are refused until 'sluice migrate finish'\n",
-               migration_source(s));
+        cli_print_line("migrating   from %s; producers are refused until 'sluice migrate finish'",
+                       migration_source(s));
     }
     if (s->by_partition || s->partitions != s->shard_count) {
         printf("partitions  %u (%u idle)\n", s->partitions, s->partitions - s->shard_count);
@@ -260,7 +261,7 @@ void stream_topic_print(const Sluice__StreamInfo *s)
     const char *label = "settings";
     for (size_t i = 0; i < t->n_configs; i++) {
         if (!has_own_field(t->configs[i])) {
-            printf("%-12s%s = %s\n", label, t->configs[i]->key, t->configs[i]->value);
+            cli_print_line("%-12s%s = %s", label, t->configs[i]->key, t->configs[i]->value);
             label = "";
         }
     }
