@@ -304,6 +304,56 @@ STORY(k14_every_key_of_a_large_parent_keeps_its_tombstone)
     CHECK(readable_offsets(c, 0) == (1 << 0 | 1 << 3));
 }
 
+/* The merged shard begins at offset 1. An earlier tombstone has not deleted the parent's value. */
+STORY(k14_a_parent_pins_only_the_tombstones_of_its_descendants)
+{
+    struct kafka_client *c = open_single_node(w, 2);
+    write_value(c, 1, "early", "v");
+    write_value(c, 1, "late", "v");
+    struct test_batch b = {0};
+    add_record(&b, 1, fields_of("early", NULL, 0));
+    write_to(c, 0, b);
+    reshard(w, 0, 1);
+    delete_key(c, 0, "late");
+    run_ms(w, 30000);
+    CHECK(readable_offsets(c, 0) == (1 << 1 | 1 << 2));
+}
+
+STORY(k14_a_split_parent_pins_its_keys_in_the_new_partition)
+{
+    struct kafka_client *c = open_single_node(w, 1);
+    write_value(c, 0, "moved", "v");
+    delete_key(c, 0, "deleted");
+    reshard(w, 0, NO_SHARD);
+    delete_key(c, 1, "moved");
+    delete_key(c, 1, "deleted");
+    delete_key(c, 1, "other");
+    run_ms(w, 30000);
+    CHECK(readable_offsets(c, 1) == (1 << 0 | 1 << 5));
+}
+
+/* Two pairs are merged, and then the results. Partitions 1 and 3 each have a key from before. */
+STORY(k14_every_ancestor_and_no_other_shard_pins_its_keys)
+{
+    struct kafka_client *c = open_single_node(w, 4);
+    write_value(c, 1, "low", "v");
+    write_value(c, 3, "high", "v");
+    reshard(w, 0, 1);
+    reshard(w, 2, 3);
+    for (int partition = 0; partition <= 2; partition += 2) {
+        delete_key(c, partition, "low");
+        delete_key(c, partition, "high");
+    }
+    run_ms(w, 30000);
+    CHECK(readable_offsets(c, 0) == (1 << 0 | 1 << 3));
+    CHECK(readable_offsets(c, 2) == (1 << 2 | 1 << 3));
+    reshard(w, 4, 5);
+    delete_key(c, 0, "high");
+    delete_key(c, 0, "other");
+    run_ms(w, 30000);
+    CHECK(readable_offsets(c, 0) == (1 << 0 | 1 << 4 | 1 << 7));
+}
+
 /* Changes the settings during the pass that would remove a tombstone, which must then stay. */
 static void interrupt_removal(struct world *w, Sluice__TopicSettings__Cleanup policy,
                               const char *settings)
@@ -349,6 +399,9 @@ int main(int argc, char **argv)
         cmocka_unit_test(k14_the_outer_key_of_an_aggregate_supersedes_nothing),
         cmocka_unit_test(k14_every_key_of_an_aggregate_counts),
         cmocka_unit_test(k14_every_key_of_a_large_parent_keeps_its_tombstone),
+        cmocka_unit_test(k14_a_parent_pins_only_the_tombstones_of_its_descendants),
+        cmocka_unit_test(k14_a_split_parent_pins_its_keys_in_the_new_partition),
+        cmocka_unit_test(k14_every_ancestor_and_no_other_shard_pins_its_keys),
         cmocka_unit_test(k14_a_longer_retention_stops_the_removal_of_tombstones),
         cmocka_unit_test(k14_the_end_of_compaction_stops_the_removal_of_tombstones),
     };
