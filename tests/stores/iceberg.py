@@ -6,6 +6,7 @@ import hashlib
 import json
 import os
 import re
+import struct
 import sys
 import time
 import urllib.parse
@@ -18,6 +19,7 @@ from botocore.awsrequest import AWSRequest
 from botocore.credentials import Credentials
 from botocore.exceptions import ClientError
 from checks import check, equal, finish, until_equal, wait_for
+from iceberg_avro import read_avro
 from iceberg_jobs import (
     await_reason,
     await_records,
@@ -292,6 +294,89 @@ def precise():
     wait_for("a warning", 20, lambda: "times are rounded" in sluice("delivery logs precise"))
 
 
+def expect_partitions(name, columns, fields, rows, partitions):
+    """Checks each row's partition, and the ranges by which readers skip manifests and files.
+
+    Row i has the id i. `fields` has the struct format of each partition field's bounds, or "" for a
+    string. Returns the Avro fields of a partition.
+    """
+
+    def read(url):
+        return read_avro(store.objects[url.removeprefix("s3:/")])
+
+    def summarize(values, form):
+        known = [value for value in values if value is not None]
+        bounds = [min(known), max(known)] if known else []
+        bounds = [struct.pack(f"<{form}", v) if form else v.encode() for v in bounds]
+        return [None in values, False, *(bounds or [None, None])]
+
+    records = [{"id": i} | row for i, row in enumerate(rows)]
+    deliver(name, records, f"--columns 'id:int,{columns}' --partition-by '{','.join(fields)}'")
+    expect_ids(name, range(len(rows)))
+    found = {}
+    for manifest in read(catalog.tables[name]["snapshots"][-1]["manifest-list"])[1]:
+        schema, entries = read(manifest["manifest_path"])
+        files = [entry["data_file"] for entry in entries]
+        own = [tuple(file["partition"].values()) for file in files]
+        equal(f"{name}: one file for each partition", len(set(own)), len(files))
+        ranges = [list(field.values()) for field in manifest["partitions"]]
+        equal(f"{name}: the ranges", ranges, list(map(summarize, zip(*own), fields.values())))
+        for file, partition in zip(files, own):
+            ids = [row["id"] for row in catalog.read(file["file_path"])]
+            bounds = [file[bound][0]["value"] for bound in ("lower_bounds", "upper_bounds")]
+            equal(f"{name}: the bounds of {ids}", bounds, summarize(ids, "i")[2:])
+            found |= dict.fromkeys(ids, partition)
+    equal(f"{name}: the partitions", found, dict(enumerate(partitions)))
+    data_file = next(f["type"] for f in schema["fields"] if f["name"] == "data_file")
+    return next(f["type"]["fields"] for f in data_file["fields"] if f["name"] == "partition")
+
+
+def time_partitions():
+    """I5: the first and last microseconds of hours, days, months and years, also before 1970."""
+    cases = {  # hours, days, months and years since 1970
+        "1970-01-01T00:00:00": (0, 0, 0, 0),
+        "1969-12-31T23:59:59.999999": (-1, -1, -1, -1),
+        "1969-12-31T00:00:00": (-24, -1, -1, -1),
+        "1968-12-31T23:59:59.999999": (-8761, -366, -13, -2),
+        "1970-01-01T00:59:59.999999": (0, 0, 0, 0),
+        "1970-01-01T01:00:00": (1, 0, 0, 0),
+        "1971-01-01T00:00:00": (8760, 365, 12, 1),
+        "2024-02-29T23:59:59.999999": (474791, 19782, 649, 54),
+        "2024-03-01T00:00:00": (474792, 19783, 650, 54),
+    }
+    units = ["hour", "day", "month", "year"]
+    columns = [f"t{unit}:timestamp" for unit in units] + [f"d{unit}:date" for unit in units[1:]]
+    fields = [f"{unit}(t{unit})" for unit in units] + [f"{unit}(d{unit})" for unit in units[1:]]
+    rows = [
+        {f"t{unit}": text for unit in units} | {f"d{unit}": text[:10] for unit in units[1:]}
+        for text in cases
+    ]
+    partitions = [numbers + numbers[1:] for numbers in cases.values()]
+    expect_partitions("times", ",".join(columns), dict.fromkeys(fields, "i"), rows, partitions)
+
+
+def identity_partitions():
+    """I5: each type of partition value, with nulls before, between and after the values."""
+    columns = "a b:string,1st:boolean,n_2:bigint,born:date,at:timestamp,utc:timestamptz,nothing:int"
+    fields = {"a b": "", "1st": "?", "n_2": "q", "born": "i", "at": "q", "utc": "q", "nothing": "i"}
+    early, late = "1969-12-31T23:59:59.999999", "1970-01-01T00:00:01"
+    cases = [  # the values of a row, and of its partition
+        (["m", None, 5, "1970-01-03", late, None], ("m", None, 5, 2, 10**6, None)),
+        (["", True, -(2**63), "1970-01-02", early], ("", True, -(2**63), 1, -1, None)),
+        ([None, False, 2**63 - 1, "1970-01-04"], (None, False, 2**63 - 1, 3, None, None)),
+        (["é", True, 0, "1970-01-03", None, f"{early}Z"], ("é", True, 0, 2, None, -1)),
+        (["z", None, -1, "1970-01-03"], ("z", None, -1, 2, None, None)),
+    ]
+    rows = [dict(zip(fields, values)) for values, _ in cases]
+    partitions = [(*partition, None) for _, partition in cases]
+    found = expect_partitions("identities", columns, fields, rows, partitions)
+    micros = {"type": "long", "logicalType": "timestamp-micros"}
+    expected = {"a_x20b": "string", "_1st": "boolean", "n_2": "long"}
+    expected |= {"born": {"type": "int", "logicalType": "date"}, "nothing": "int"}
+    expected |= {"at": micros | {"adjust-to-utc": False}, "utc": micros | {"adjust-to-utc": True}}
+    equal("the names and types in Avro", {f["name"]: f["type"][1] for f in found}, expected)
+
+
 def advice():
     deliver("renamed", numbered(1))
     await_records("renamed", 1)
@@ -431,7 +516,7 @@ def memory():
 
 
 CASES = [bearer, oauth, sigv4, faults, blocked, crowded, refused, routed, hose, channel]
-CASES += [located, foreign, precise, advice, dropped]
+CASES += [located, foreign, precise, advice, dropped, time_partitions, identity_partitions]
 start_worker("--memory", "32MiB", metrics=os.environ["LAKE_METRICS"])
 sluice(f"connection create store --kind s3 --address {store_front.url} --user key", secret="x")
 sluice(f"connection create catalog --kind iceberg --address {front.url} --default")
