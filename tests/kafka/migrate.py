@@ -28,7 +28,8 @@ from migrate_clients import (
     write,
 )
 
-METADATA, OFFSET_FETCH, DESCRIBE_CONFIGS, NOT_COORDINATOR = 3, 9, 32, b"\0\x10"
+METADATA, OFFSET_FETCH, LIST_GROUPS, DESCRIBE_CONFIGS = 3, 9, 16, 32
+NOT_COORDINATOR = b"\0\x10"
 
 
 def faulty(fault):
@@ -296,6 +297,56 @@ def m9_groups():
     migrate("groups", "orders", "--group", "biling", "--force", status=1, says="no offsets")
 
 
+def m9_group_offsets():
+    """The offsets of a group are given in the order of `partitions`."""
+    partitions = [("sales-a", 0), ("sales-a", 1), ("sales-b", 0), ("unselected", 0)]
+
+    def commit(servers, group, *numbers):
+        given = [TopicPartition(*p, n) for p, n in zip(partitions, numbers) if n is not None]
+        consumer = Consumer(settings(servers, group_id=group))
+        consumer.commit(offsets=given, asynchronous=False)
+        consumer.close()
+
+    def expect_offsets(group, *numbers):
+        consumer = Consumer(settings(TARGET, group_id=group))
+        found = consumer.committed([TopicPartition(*p) for p in partitions[:3]])
+        consumer.close()
+        equal(group, tuple(p.offset if p.offset >= 0 else None for p in found), numbers)
+
+    def move(pattern, *options, source=SOURCE, **expected):
+        """Returns the counts of copied, kept and omitted offsets and the result, by group."""
+        options += ("--source", source, "--topic", "sales-*", "--group", pattern, "--timeout", "1s")
+        rows = json.loads(sluice("-o", "json", "migrate", "groups", *options, **expected))
+        return {r["group"]: (r["copied"], r["kept"], r["omitted"], r["result"]) for r in rows}
+
+    for topic in ("sales-a", "sales-b", "unselected"):
+        create(topic, 2)
+        write(topic, numbered(3) + numbered(3, partition=1))
+    migrate("copy", "sales-*")
+    commit(SOURCE, "team-ends", 0, 3, None, 9)
+    commit(SOURCE, "team-ahead", 1, 4, 1)
+    commit(SOURCE, "team-first", 1, 2, 3)
+    commit(TARGET, "team-first", 0)
+    commit(SOURCE, "team-elsewhere", None, None, None, 0)
+    expected = {"team-ends": (2, 0, 1, "moved"), "team-ahead": (0, 0, 0, "failed")}
+    expected |= {"team-first": (2, 1, 0, "moved"), "team-elsewhere": (0, 0, 1, "moved")}
+    equal("the results", move("team-*", status=1, says="the copy ends at 3"), expected)
+    expect_offsets("team-ends", 0, 3, None)
+    expect_offsets("team-ahead", None, None, None)
+    expect_offsets("team-first", 0, 2, 3)
+    sluice("group", "delete", "team-first")
+    equal("a deleted group", move("team-first"), {"team-first": (3, 0, 0, "moved")})
+    equal("no group", move("nobody-*", status=1, says="no group matches"), {})
+
+    commit(SOURCE, "hidden", 2)
+    with clients.altered_source(LIST_GROUPS, lambda r, _: r.replace(b"hidden", b"veiled")) as proxy:
+        move("hidden", source=proxy, status=1, says="use --force")
+        expect_offsets("hidden", None, None, None)
+        for counts in ((1, 0, 0, "moved"), (0, 1, 0, "moved")):
+            equal("an unlisted group", move("hidden", "--force", source=proxy), {"hidden": counts})
+    expect_offsets("hidden", 2, None, None)
+
+
 def m10_finish():
     create("quiet")
     write("quiet", numbered(3))
@@ -375,7 +426,7 @@ def run(case):
 INDEPENDENT = [m10_finish, m11_mutants, m7_deleted_records, m7_unusable_records, m7_tombstones]
 INDEPENDENT += [m8_recreated, m9_groups, records_and_settings, refusals]
 INDEPENDENT += [redpanda_settings, moved_coordinator, zero_bytes_in_header_names]
-INDEPENDENT += [leaderless_partition, oversized_limit]
+INDEPENDENT += [leaderless_partition, oversized_limit, m9_group_offsets]
 with ThreadPoolExecutor(4) as cases:
     list(cases.map(run, INDEPENDENT))
 run(m5_failures)
