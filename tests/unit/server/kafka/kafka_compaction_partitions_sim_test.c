@@ -177,6 +177,22 @@ STORY(an_earlier_copy_with_enough_shards_becomes_partitioned)
     update_table(w);
 }
 
+/* Only a new shard may be assigned to its partition's nodes. Any other has records to move. */
+STORY(a_closed_shard_keeps_its_records_when_the_copy_becomes_partitioned)
+{
+    highest_level = FEATURE_LEVEL_PARTITIONED_COPIES - 1;
+    w->tune = kafka_at_level;
+    kafka_world_open(w, 3);
+    create_stream(w, 0, "s", 1);
+    write_keys(kafka_dial(w, 0), 0, 0, LIVE, 10);
+    reshard(w, 0, NO_SHARD);
+    configure(dial(w, 0), CLEANUP(COMPACT), "min.compaction.lag.ms=3600000");
+    CHECK(nodes_of(&current_stream(w)->shards[0], 1) != nodes_of(current_stream(w)->open[0], 1));
+    struct kafka_client *c = upgrade_nodes(w);
+    AWAIT(w, 200, map_is_partitioned_copy(copy_stream(w)) && table_nodes(w, 1) != 0);
+    CHECK(check_table(c, 0) == LIVE);
+}
+
 STORY(an_earlier_copy_with_shared_shards_keeps_them)
 {
     open_at_level_15(w, 2, 3);
@@ -339,6 +355,7 @@ int main(int argc, char **argv)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(partitions_are_added_during_passes_and_with_outdated_maps),
         cmocka_unit_test(an_earlier_copy_with_enough_shards_becomes_partitioned),
+        cmocka_unit_test(a_closed_shard_keeps_its_records_when_the_copy_becomes_partitioned),
         cmocka_unit_test(an_earlier_copy_with_shared_shards_keeps_them),
         cmocka_unit_test(a_partition_stays_together_through_every_kind_of_move),
         cmocka_unit_test(a_change_of_replicas_is_pending_until_the_copy_has_them),
