@@ -9,8 +9,8 @@
 
 #include "proto/base.h"
 #include "server/control/config/config_rules.h"
-#include "server/state/map_migration.h"
-#include "server/state/restore_lineage.h"
+#include "server/state/map/map_migration.h"
+#include "server/state/restore/restore_lineage.h"
 
 enum { HOUR_MS = 3600000 };
 
