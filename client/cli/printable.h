@@ -1,4 +1,4 @@
-/* printable.h: prints text that other users have written, so that it cannot control the terminal. */
+/* printable.h: prints other users' text so that it cannot control the terminal. */
 #ifndef SLUICE_CLI_PRINTABLE_H
 #define SLUICE_CLI_PRINTABLE_H
 

@@ -115,8 +115,8 @@ struct remote_response {
  * _NO_CONNECTION, _TOO_LARGE, _UNAUTHENTICATED (TLS failure), _SHUTTING_DOWN (cancelled) or
  * _INVALID (the subdomain, path, query or a header has characters that would alter the request). */
 int remote_call(struct remote *r, const struct remote_request *q, struct remote_response *a);
-/* Masks the credentials of the remote and of `q`, which may be NULL, in text from the server. Returns
- * the new length, as secret_mask() does. */
+/* Masks the credentials of the remote and of `q`, which may be NULL, in text from the server.
+ * Returns the new length, as secret_mask() does. */
 size_t remote_mask_secrets(const struct remote *r, const struct remote_request *q, char *text,
                            size_t len);
 void remote_response_free(struct remote_response *a);

@@ -8,8 +8,8 @@
 /* Masking anything shorter would garble ordinary words. */
 enum { SECRET_MASK_MIN = 6 };
 
-/* Replaces each occurrence of `secret` with "***", in place, and returns the new length. A zero byte
- * follows if that is less than `len`. `secret` may be NULL.
+/* Replaces each occurrence of `secret` with "***", in place, and returns the new length. A zero
+ * byte follows if that is less than `len`. `secret` may be NULL.
  *
  * It finds the secret itself, and base64 data that contains it, also with the escapes of URLs, JSON
  * or XML. It also finds a long prefix, because the server may have truncated its message. */

@@ -1,4 +1,4 @@
-/* See env_tls_ca_file.h. The lists are removed from a copy of the file, and OpenSSL reads the rest. */
+/* See env_tls_ca_file.h. OpenSSL reads a copy of the file from which the lists are removed. */
 #include "storage/tls/env_tls_ca_file.h"
 
 #include <ctype.h>

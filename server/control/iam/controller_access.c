@@ -23,9 +23,6 @@
 #include "server/policy/policy.h"
 #include "server/state/accounts/freed_names.h"
 
-static const char no_room[] =
-    "the cluster is limited to 20000 users, policies and private endpoints, and 6 MiB in total; "
-    "accounts other than its own can use three quarters of that";
 enum { USER_KEYS_MAX = 2, ATTACHED_MAX = 20, LIST_BYTES = 2 << 20 };
 
 #define KIND(name) SLUICE__ACCESS_CHANGE__KIND__##name
@@ -286,7 +283,7 @@ static void access_applied(struct call *call, const struct controller_result *r)
     const struct access_object *o =
         of_policy ? NULL : access_state_find(call->c->map->access, type, m->account, name);
     if (r->code != SLUICE_E_OK) {
-        call_error(call, r->code, r->code == SLUICE_E_LIMIT ? no_room : NULL);
+        call_error(call, r->code, r->code == SLUICE_E_LIMIT ? access_no_room : NULL);
     } else if (m->kind == KIND(KEY_CREATE)) {
         answer_key(call, o, r->stream_id);
     } else {
@@ -609,66 +606,6 @@ static int make_entry(const struct call *call, struct change *x)
     return code;
 }
 
-/* Would nobody be left who may administer the cluster? Where nobody has to prove who he is that does no harm. */
-static bool locks_out(struct controller *c, const struct access_entry *e)
-{
-    int code;
-    struct access_state *next = settings_auth(c->settings) ? access_state_apply(c->map->access, e, c->map->version + 1, &code) : NULL;
-    if (next == NULL) {
-        return false;
-    }
-    bool certificates = c->settings->tls_clients_ca[0] != '\0';
-    const struct access_cluster cluster = {c->settings->account, c->settings->region, c->settings->strict_keys};
-    struct access *now = access_make(c->map->access, NULL, &cluster, c->o.access(c->o.arg)), *then = access_make(next, NULL, &cluster, now);
-    bool out = !access_administered(then, certificates) && access_administered(now, certificates);
-    access_unref(now);
-    access_unref(then);
-    access_state_unref(next);
-    return out;
-}
-
-/* Other accounts than the cluster's own leave its operators some room. Taking rights away is always possible. */
-static bool too_much(const struct controller *c, const struct access_entry *e)
-{
-    const struct access_state *s = c->map->access;
-    const char *own = c->settings->account;
-    const struct access_object *before = access_state_find(s, e->type, e->account, e->name);
-    if (strcmp(e->account, own) == 0 || (before != NULL && e->n <= before->n)) {
-        return false;
-    }
-    uint64_t bytes = e->n, n = 1;
-    for (unsigned i = 0; s != NULL && i < s->n; i++) {
-        const struct access_object *o = &s->objects[i];
-        if (strcmp(o->account, own) != 0 && o != before && o->type != ACCESS_FREED_NAMES) {
-            bytes += o->n;
-            n++;
-        }
-    }
-    return bytes > reserve_limit(ACCESS_BYTES_MAX / 4 * 3, e->reserve) ||
-           (before == NULL && n > reserve_limit(ACCESS_OBJECTS_MAX / 4 * 3, e->reserve));
-}
-
-static const char no_administrator[] =
-    "this would leave the cluster without an administrator: first give another user a policy that "
-    "allows everything";
-
-int access_check_entry(struct controller *c, const struct access_entry *e, char err[ERR_MAX])
-{
-    enum { ADMINISTRATOR_BYTES = 4 << 10 }; /* of each object, kept for a Deny */
-    const struct access_object *o = access_state_find(c->map->access, e->type, e->account, e->name);
-    uint32_t max = access_body_max(e->type, e->name);
-    max -= e->reserve < RESERVE_ADMINISTRATOR ? ADMINISTRATOR_BYTES : 0;
-    if (e->n > max && (o == NULL || e->n > o->n)) {
-        return err_code(SLUICE_E_LIMIT, err, "%s would exceed %u KiB", e->name, max >> 10);
-    }
-    if (too_much(c, e)) {
-        return err_code(SLUICE_E_LIMIT, err, "%s", no_room);
-    }
-    return e->type == ACCESS_POLICY && locks_out(c, e)
-               ? err_code(SLUICE_E_IN_USE, err, "%s", no_administrator)
-               : SLUICE_E_OK;
-}
-
 static bool disables(Sluice__AccessChange__Kind kind)
 {
     return kind == KIND(USER_DISABLE) || kind == KIND(KEY_DISABLE);
@@ -704,10 +641,10 @@ void lead_access(struct call *call)
         call_error(call, code, x.why[0] != '\0' ? x.why : NULL);
     } else if (x.same) {
         access_applied(call, &known);
-    } else if ((!disables(m->kind) || x.e.access.known == 0) && too_much(c, &x.e.access)) {
-        call_error(call, SLUICE_E_LIMIT, no_room);
-    } else if (takes_away(m->kind) && locks_out(c, &x.e.access)) {
-        call_error(call, SLUICE_E_IN_USE, no_administrator);
+    } else if ((!disables(m->kind) || x.e.access.known == 0) && access_entry_exceeds_share(c, &x.e.access)) {
+        call_error(call, SLUICE_E_LIMIT, access_no_room);
+    } else if (takes_away(m->kind) && access_entry_locks_out(c, &x.e.access)) {
+        call_error(call, SLUICE_E_IN_USE, access_no_administrator);
     } else {
         call_propose(call, &x.e, access_applied);
     }

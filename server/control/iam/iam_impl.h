@@ -24,9 +24,6 @@ int iam_check_policy_unused(const struct access_state *s, const char *account, c
  * If necessary, the oldest version is dropped. The data is NULL if `o` is malformed. */
 ProtobufCBinaryData iam_replace_document(const struct access_object *o, const char *document,
                                          uint64_t now_ms);
-/* controller_access.c: returns 0, or refuses an entry that exceeds the limits or would leave the
- * cluster without an administrator. */
-int access_check_entry(struct controller *c, const struct access_entry *e, char err[ERR_MAX]);
 
 /* ---- acl_requests.c ---- */
 
@@ -42,6 +39,18 @@ const char *acls_find_namesake(const struct access_state *s, const char *account
 /* Returns INVALID, and fills `err`, if a new user of this name would be such a namesake. */
 int acls_check_new_user(const struct access_state *s, const char *account, const char *name,
                         char err[ERR_MAX]);
+
+/* ---- access_limits.c ---- */
+
+/* Returns 0, or refuses an entry that exceeds the limits or would leave the
+ * cluster without an administrator. */
+int access_check_entry(struct controller *c, const struct access_entry *e, char err[ERR_MAX]);
+/* Returns true if the entry would leave a cluster with authentication without an administrator. */
+bool access_entry_locks_out(struct controller *c, const struct access_entry *e);
+/* Returns true if the entry would take space that is kept for the cluster's own account. */
+bool access_entry_exceeds_share(const struct controller *c, const struct access_entry *e);
+/* The messages for these two refusals. */
+extern const char access_no_administrator[], access_no_room[];
 
 /* ---- shared by the files above ---- */
 

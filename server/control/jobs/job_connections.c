@@ -28,7 +28,7 @@ static bool grants_sharing(const Sluice__ConnectionGrants *g, const Sluice__Conn
 }
 
 /* Roles written for AWS have no sluice: actions. A job with a role may therefore use a connection
- * that its owner was allowed to name, or an unnamed one that its owner has granted or may use now. */
+ * that its owner was allowed to name, or an unnamed one that they granted or may use now. */
 static bool is_granted_by_owner(const struct call *call, const Sluice__JobInfo *job,
                                 const char *account, const char *name)
 {
