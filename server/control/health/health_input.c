@@ -179,6 +179,7 @@ static void gather_shard(const struct health_gathering *x, const struct map_shar
     const struct actual_group *a = actual_group(x->c, s->group);
     bool led = group_led(x->c, a), is_new = s->coming || s->stream->status == STREAM_CREATING;
     bool electing = leader_change_is_pending(x->c, a);
+    x->in->leaders_pending |= !is_new && leader_change_is_possible(x->c, a);
     g->shard = s;
     g->leader = led && !electing ? position_of(x, a->leader) : HEALTH_NO_LEADER_NODE;
     g->forming = is_new || electing;

@@ -249,6 +249,7 @@ void health_evaluate(const struct health_input *in, struct health_report *out)
     struct health_evaluation e = {.in = in, .out = out};
     out->findings[HEALTH_NO_LEADER].found = !in->has_leader;
     out->findings[HEALTH_SPACE_PENDING].found = in->space_pending;
+    out->findings[HEALTH_LEADERS_PENDING].found = in->leaders_pending;
     out->findings[HEALTH_LEVEL_HELD].found = in->level_held;
     out->findings[HEALTH_UNSAFE_GRANTS].found = in->unsafe_grants;
     out->findings[HEALTH_REPLACED].found = in->replaced;

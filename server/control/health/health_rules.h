@@ -29,6 +29,7 @@
     X(UNREPORTED, "reports_missing", UNKNOWN) \
     X(OLD_VERSION, "old_version", UNKNOWN) \
     X(SPACE_PENDING, "estimate_pending", UNKNOWN) \
+    X(LEADERS_PENDING, "leaders_pending", UNKNOWN) \
     X(STOP_BLOCKED, "stop_loses_majority", BLOCKS_STOP) \
     X(STOP_REPLACES, "stop_replaces_node", BLOCKS_STOP) \
     X(STOP_MIN_IN_SYNC, "stop_below_min_insync", BLOCKS_STOP) \
@@ -108,8 +109,9 @@ struct health_group {
 };
 
 struct health_input {
-    bool has_leader;    /* the description comes from the controller's leader */
-    bool space_pending; /* no `rebuild` is known yet */
+    bool has_leader;      /* the description comes from the controller's leader */
+    bool space_pending;   /* no `rebuild` is known yet */
+    bool leaders_pending; /* a shard without a leader may be electing one, or be unavailable */
     bool level_held;
     bool unsafe_grants;   /* server/control/iam/policy_review.c */
     bool replaced, drill; /* server/tiering/store/store_role.h */

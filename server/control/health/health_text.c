@@ -25,6 +25,8 @@ static const struct {
                             "node before you stop one."},
     [HEALTH_SPACE_PENDING] = {"The controller's leader is still estimating the space for rebuilds.",
                               "Wait a few seconds, and check again."},
+    [HEALTH_LEADERS_PENDING] = {"The controller's new leader is waiting for the shards' leaders.",
+                                "Wait a few seconds, and check again."},
     [HEALTH_STOP_BLOCKED] = {"Stopping $N would leave $G without a working majority.",
                              "Resolve the other findings first, or stop fewer nodes."},
     [HEALTH_STOP_REPLACES] = {"Stopping $N would let an empty disk replace it for good.",

@@ -34,13 +34,18 @@ void leader_change_begin(const struct controller *c, struct actual_group *a)
 
 bool leader_change_is_pending(const struct controller *c, const struct actual_group *a)
 {
-    uint64_t now = controller_now(c);
     if (!group_led(c, a)) {
-        return is_recent(c, a) || now < c->leading_since_ms + LEADER_CHANGE_MS;
+        return is_recent(c, a);
     }
     const struct actual_node *leader = actual_node(c, a->leader);
     return !controller_node_alive(c, a->leader) && leader != NULL && !leader->stalled &&
-           now < leader->heard_ms + LEADER_CHANGE_MS;
+           controller_now(c) < leader->heard_ms + LEADER_CHANGE_MS;
+}
+
+bool leader_change_is_possible(const struct controller *c, const struct actual_group *a)
+{
+    return !group_led(c, a) && !is_recent(c, a) &&
+           controller_now(c) < c->leading_since_ms + LEADER_CHANGE_MS;
 }
 
 bool leader_change_vouches(const struct controller *c, const struct actual_group *a, uint32_t node)

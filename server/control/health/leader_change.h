@@ -10,9 +10,10 @@
 
 /* Remembers which voters are current. Call it before a report replaces the group's leader. */
 void leader_change_begin(const struct controller *c, struct actual_group *a);
-/* Returns true if the group has just lost its leader, or if the controller's leader is too new to
- * know of one. `a` may be NULL, as in the next function. */
+/* Returns true if the group has just lost its leader. `a` may be NULL, as in the next two. */
 bool leader_change_is_pending(const struct controller *c, const struct actual_group *a);
+/* Returns true if the group has no leader, and the controller's is too new to know since when. */
+bool leader_change_is_possible(const struct controller *c, const struct actual_group *a);
 /* Returns true if the leader has just changed, and the node's replica was current before. */
 bool leader_change_vouches(const struct controller *c, const struct actual_group *a, uint32_t node);
 /* Returns false if the leader reports the peer as out of sync, or if that was so just before the
