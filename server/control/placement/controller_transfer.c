@@ -129,6 +129,9 @@ static bool hold_back_transfer(struct call *call, const struct actual_group *a,
         reason = "its disk is full";
     } else if (network_faults != 0) {
         reason = conditions_weigh(0, network_faults).reason;
+    } else if ((verdicts_faults(c, r->node) & CONDITION(ADDRESS_UNCONFIRMED)) != 0) {
+        reason = condition_rule(CONDITION_ADDRESS_UNCONFIRMED)->reason;
+        temporary = true;
     } else if (is_behind(a, r)) {
         reason = "its replica is behind";
         temporary = true;
