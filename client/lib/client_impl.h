@@ -247,6 +247,7 @@ struct stream {
     LIST_HEAD(, stream_watch) watches, todo; /* todo: not yet told of the present outcome */
     struct env_timer timer;
     bool refreshing, again;
+    bool needs_leaders; /* for the next refresh; a node knows only those of its own shards */
     bool telling, dropped; /* the watches are being told; the client was closed meanwhile */
     uint64_t refreshed_ns; /* start of the last refresh */
     uint64_t map_ns;       /* start of the one that brought the present map */

@@ -285,6 +285,8 @@ static void refresh_timer(struct env_timer *t)
     Sluice__StreamDescribe m = SLUICE__STREAM_DESCRIBE__INIT;
     m.name = s->name;
     m.fresh = s->stale >= STALE_MAX;
+    m.leaders = s->needs_leaders;
+    s->needs_leaders = false;
     const struct sluice_call_options o = {.timeout_ms = REFRESH_TIMEOUT_MS};
     int code = client_call_for(s->client, NULL, FRAME_STREAM_DESCRIBE, &m.base, &o, refresh_done,
                                s);
@@ -306,6 +308,12 @@ void stream_refresh(struct stream *s)
 
 /* ---- targets --------------------------------------------------------------------------------------------------------------- */
 
+/* A node can have several addresses. One of them counts as failed with another, unless it works. */
+static bool has_failed(const struct target *t, const struct node *n)
+{
+    return n == t->failed || (t->failed != NULL && t->failed->id == n->id && n->state != NODE_READY);
+}
+
 struct node *target_choose(struct target *t, const struct stream *s, uint32_t shard, bool any)
 {
     struct sluice_client *c = s->client;
@@ -318,12 +326,12 @@ struct node *target_choose(struct target *t, const struct stream *s, uint32_t sh
         return node_in_turn(c, &t->turn, t->failed);
     }
     struct node *leader = node_by_id(c, sh->leader);
-    if (!any && leader != NULL && leader != t->failed && node_usable(leader)) {
+    if (!any && leader != NULL && !has_failed(t, leader) && node_usable(leader)) {
         return leader;
     }
     for (unsigned i = 0; i < sh->n_replicas; i++) {
         struct node *n = node_by_id(c, sh->replicas[(t->turn + i) % sh->n_replicas]);
-        if (n != NULL && n != t->failed && node_usable(n)) {
+        if (n != NULL && !has_failed(t, n) && node_usable(n)) {
             t->turn += any ? i : i + 1;
             return n;
         }

@@ -546,9 +546,11 @@ void queue_check(struct queue *q, uint64_t now)
         q->target = (struct target){.hint = leader};
         q->probing = true;
         queue_pump(q);
-    } else if (now - b->request.progress_ns >= (uint64_t)SLOW_MS * 1000000u ||
-               now >= max_u64(b->request.started_ns, p->stream->refreshed_ns) +
+    } else if (now - b->request.progress_ns >= (uint64_t)SLOW_MS * 1000000u) {
+        stream_refresh(p->stream);
+    } else if (now >= max_u64(b->request.started_ns, p->stream->refreshed_ns) +
                           (uint64_t)LONG_TRANSFER_MS * 1000000u) {
+        p->stream->needs_leaders = true;
         stream_refresh(p->stream);
     }
 }
