@@ -3,6 +3,7 @@
 #include <stdio.h>
 
 #include "raft/group_impl.h"
+#include "raft/links_impl.h"
 #include "tests/sim/operator/operator_impl.h"
 
 enum {
@@ -17,6 +18,26 @@ uint64_t traffic_stored_bytes(const struct world_node *n, uint64_t group)
 {
     const struct group *g = truth_replica(n, group);
     return g != NULL && g->batches != NULL ? batch_log_bytes(g->batches) : 0;
+}
+
+static void reset_machine(struct operation *op, const struct world_node *n)
+{
+    op->traffic[n - op->world->nodes] = (struct machine_traffic){
+        .since = operator_now(op), .received_before = sim_host_received_bytes(n->host)};
+}
+
+/* A relay receives records only to pass them on, so its measurement starts when it has stopped. */
+static void reset_relays(struct operation *op, const struct links *links)
+{
+    for (uint32_t id = 1; id < IDS_MAX; id++) {
+        uint32_t relay = links_relay_of(links, id);
+        FOR_EACH_MACHINE(op, n)
+        {
+            if (relay != 0 && n->number == relay) {
+                reset_machine(op, n);
+            }
+        }
+    }
 }
 
 void traffic_sample(struct operation *op, uint64_t group)
@@ -35,6 +56,9 @@ void traffic_sample(struct operation *op, uint64_t group)
             traffic->kept += size->bytes - before;
             traffic->replica_ns += size->sampled_at != 0 ? now - size->sampled_at : 0;
         }
+        if (g != NULL && group == CONTROLLER_GROUP) {
+            reset_relays(op, groups_links(g->gs));
+        }
         size->sampled_at = now;
     }
 }
@@ -43,8 +67,7 @@ void traffic_reset(struct operation *op)
 {
     FOR_EACH_MACHINE(op, n)
     {
-        op->traffic[n - op->world->nodes] = (struct machine_traffic){
-            .since = operator_now(op), .received_before = sim_host_received_bytes(n->host)};
+        reset_machine(op, n);
     }
 }
 
