@@ -59,6 +59,7 @@ PATTERNS = [
     "SELECT * EXCLUDE (card) FROM (SELECT COLUMNS('.*') FROM s)",
     "SELECT * EXCLUDE (card) FROM (SELECT COLUMNS(*)::VARCHAR FROM s)",
     "SELECT * EXCLUDE (p_card) FROM (SELECT COLUMNS(*) AS 'p_\\0' FROM s)",
+    "SELECT * SIMILAR TO '^([^c].*)' AS 'p_\\1' FROM s",
 ]
 # These omit `data` from revision 3, although they hide no field.
 REMOVING = [
@@ -75,6 +76,9 @@ MATCHES = [
     ("SELECT COLUMNS('^(i|sh)') FROM s", ["id", "shard_id"]),
     ("SELECT DISTINCT * FROM (SELECT COLUMNS('^(i|da)') FROM s)", ["id"]),
     ("SELECT COLUMNS(['id', 'DATA']) FROM s", ["id", "data"]),
+    ("SELECT COLUMNS('^data$') FROM s", ["data"]),
+    ("SELECT * LIKE 'data' FROM s", ["data"]),
+    ("SELECT id FROM s WHERE concat(*COLUMNS('^(id|data)$')) LIKE '%card%'", ["id"]),
 ]
 MASKED = "SELECT * REPLACE ('' AS card) FROM s"
 # These still have it in `data`.

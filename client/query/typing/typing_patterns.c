@@ -95,13 +95,20 @@ static bool is_regex(struct planner *p, json_t *argument)
     return is_string;
 }
 
+/* DuckDB treats `* SIMILAR TO` as COLUMNS, which can match a part of a name, unless the star has an
+ * EXCLUDE. */
+static bool is_regex_operator(json_t *pattern)
+{
+    return strcmp(tree_text(pattern, "function_name"), "regexp_full_match") == 0 &&
+           json_array_size(json_object_get(get_child(pattern, 0), "exclude_list")) == 0 &&
+           tree_is(get_child(pattern, 1), "CONSTANT");
+}
+
 static void exclude_from_operand(struct planner *p, json_t *pattern, const char *name)
 {
     json_t *star = typing_find_pattern_star(pattern);
     json_t *excluded = json_object_get(star, "exclude_list"), *regex = get_child(pattern, 1);
-    /* DuckDB lets `* SIMILAR TO` match a part of a name, but only if the star has no EXCLUDE. */
-    if (strcmp(tree_text(pattern, "function_name"), "regexp_full_match") == 0 &&
-        json_array_size(excluded) == 0 && tree_is(regex, "CONSTANT")) {
+    if (is_regex_operator(pattern)) {
         const char *whole = planner_text(p, "(?s:.*)(?:%s)(?s:.*)", get_constant_text(regex));
         json_object_set_new(json_object_get(regex, "value"), "value", json_string(whole));
     }
@@ -173,6 +180,10 @@ bool typing_visit_pattern_item(const struct typing_scope *s, json_t *item, struc
 {
     struct typing *t = s->typing;
     bool is_pattern = typing_find_pattern_star(item) != NULL;
+    if (is_pattern && is_regex_operator(item) && has_group(tree_text(item, "alias")) &&
+        tree_text(get_child(item, 0), "relation_name")[0] == '\0') {
+        typing_replace(t, item, "COLUMNS(__x)", get_child(item, 1));
+    }
     json_t *star = is_pattern ? item : tree_find(item, is_columns_or_unpacking, NULL);
     if (star == NULL || tree_is(star, "OPERATOR_UNPACK")) {
         return false;

@@ -194,6 +194,15 @@ static struct typed_row visit_table_function(const struct typing_scope *s, json_
     return row;
 }
 
+/* A condition reveals no field, so its patterns keep matching `data`. */
+static void visit_condition(const struct typing_scope *s, json_t *condition)
+{
+    bool guards_all_stars = s->typing->guards_all_stars;
+    s->typing->guards_all_stars = false;
+    typing_use(s, condition, USE_VALUE | USE_BOOLEAN);
+    s->typing->guards_all_stars = guards_all_stars;
+}
+
 static void visit_from(struct typing_scope *s, json_t *from);
 
 static void visit_join(struct typing_scope *s, json_t *join)
@@ -227,7 +236,7 @@ static void visit_join(struct typing_scope *s, json_t *join)
         v[right].is_hidden |= strcmp(tree_text(join, "join_type"), "SEMI") == 0 ||
                               strcmp(tree_text(join, "join_type"), "ANTI") == 0;
     }
-    typing_use(s, json_object_get(join, "condition"), USE_VALUE | USE_BOOLEAN);
+    visit_condition(s, json_object_get(join, "condition"));
 }
 
 /* Returns the columns that UNPIVOT or PIVOT may pass on. Their positions are not followed. */
@@ -236,6 +245,13 @@ static struct typed_row visit_pivot(const struct typing_scope *s, json_t *pivot)
     struct typing_scope inner = {.typing = s->typing, .outer = s};
     visit_from(&inner, json_object_get(pivot, "source"));
     typing_drop_omitted(s->typing, &inner.columns);
+    json_t *list = json_object_get(json_array_get(json_object_get(pivot, "pivots"), 0), "entries");
+    for (size_t i = 0; s->typing->guards_all_stars && i < json_array_size(list); i++) {
+        json_t *star = json_object_get(json_array_get(list, i), "star_expr");
+        if (tree_find(star, tree_is_star, NULL) != NULL) {
+            typing_use(&inner, star, 0);
+        }
+    }
     for (size_t i = 0; i < inner.columns.n; i++) {
         inner.columns.v[i].value = (struct typed_value){0};
     }
@@ -451,7 +467,7 @@ static struct typed_row visit_select(const struct typing_scope *outer, json_t *s
     s.aliases = &items;
     s.is_distinct = is_distinct(select);
     visit_items(&s, select, &items);
-    typing_use(&s, json_object_get(select, "where_clause"), USE_VALUE | USE_BOOLEAN);
+    visit_condition(&s, json_object_get(select, "where_clause"));
     if (strcmp(tree_text(select, "aggregate_handling"), "FORCE_AGGREGATES") == 0) {
         typing_mark_row(&items, USE_VALUE);
     }
@@ -463,8 +479,8 @@ static struct typed_row visit_select(const struct typing_scope *outer, json_t *s
         }
     }
     s.aliases_compete = true;
-    typing_use(&s, json_object_get(select, "having"), USE_VALUE | USE_BOOLEAN);
-    typing_use(&s, json_object_get(select, "qualify"), USE_VALUE | USE_BOOLEAN);
+    visit_condition(&s, json_object_get(select, "having"));
+    visit_condition(&s, json_object_get(select, "qualify"));
     visit_modifiers(&s, select, &items);
     return items;
 }

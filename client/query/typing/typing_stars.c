@@ -137,7 +137,7 @@ static bool is_selected(json_t *star, const struct typed_column *c)
 /* What a star does with the columns of one record. */
 struct star_effect {
     bool has_fields, hides_fields, has_sequence;
-    size_t n_same_name;
+    size_t n_same_name, n_hidden; /* the hidden ones are among those of the same name */
 };
 
 static struct star_effect find_effect(const struct typed_row *row, json_t *star,
@@ -145,7 +145,9 @@ static struct star_effect find_effect(const struct typed_row *row, json_t *star,
 {
     struct star_effect effect = {0};
     for (const struct typed_column *c = row->v; c < row->v + row->n; c++) {
-        effect.n_same_name += strcasecmp(c->name, of->name) == 0;
+        bool has_same_name = strcasecmp(c->name, of->name) == 0;
+        effect.n_same_name += has_same_name;
+        effect.n_hidden += has_same_name && c->is_hidden;
         if ((c->records & of->records) != 0 && c->role == ROLE_FIELD) {
             effect.has_fields = true;
             effect.hides_fields |= is_excluded(star, c) || is_replaced(star, c);
@@ -195,7 +197,9 @@ static struct star_omission *omit_column(const struct typing_scope *s, json_t *s
         return NULL;
     }
     struct star_omission *o = add_omission(t, star, c, leaks);
-    if (effect.n_same_name > 1 && tree_text(star, "relation_name")[0] == '\0') {
+    /* If a join merges two columns, excluding one of them only reveals the other. */
+    size_t n_visible = effect.n_same_name - (t->guards_all_stars ? effect.n_hidden : 0);
+    if (n_visible > 1 && tree_text(star, "relation_name")[0] == '\0') {
         o->table = c->table;
     }
     t->fault = differs && t->fault == NULL ? distinct_fault : t->fault;
@@ -450,9 +454,13 @@ static void expand_pattern(const struct typing_scope *s, json_t *pattern, struct
     }
     row = row.n > 0 ? row : list_members(s, star);
     typing_apply_pattern(t, pattern, &row);
+    bool matches_only_data = true;
+    for (size_t i = 0; i < row.n; i++) {
+        matches_only_data &= row.v[i].role == ROLE_DATA;
+    }
     for (size_t i = 0; i < row.n; i++) {
         struct typed_column c = row.v[i];
-        if (typing_pattern_names(pattern, c.name)) {
+        if (matches_only_data || typing_pattern_names(pattern, c.name)) {
             typing_keep_column(&c);
             c.omission = NULL;
         } else if (c.role == ROLE_DATA || c.omission != NULL) {
