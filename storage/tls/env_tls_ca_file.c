@@ -4,6 +4,7 @@
 #include <ctype.h>
 #include <openssl/err.h>
 #include <openssl/pem.h>
+#include <openssl/pkcs7.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -22,6 +23,14 @@ static const uint8_t *skip_label(const uint8_t *p, const uint8_t *end, const cha
     return p;
 }
 
+static void add_list(STACK_OF(X509_INFO) * lists, X509_CRL *list)
+{
+    X509_INFO *info = X509_INFO_new();
+    sluice_assert(info != NULL);
+    info->crl = list;
+    sluice_assert(sk_X509_INFO_push(lists, info) > 0);
+}
+
 /* The following functions return the position after the object at p, or NULL if there is none. */
 
 static const uint8_t *read_der_list(const uint8_t *p, const uint8_t *end,
@@ -31,11 +40,21 @@ static const uint8_t *read_der_list(const uint8_t *p, const uint8_t *end,
     if (list == NULL) {
         return NULL;
     }
-    X509_INFO *info = X509_INFO_new();
-    sluice_assert(info != NULL);
-    info->crl = list;
-    sluice_assert(sk_X509_INFO_push(lists, info) > 0);
+    add_list(lists, list);
     return p;
+}
+
+/* Takes only the lists of a PKCS #7 bundle, and ignores its certificates. */
+static const uint8_t *read_der_bundle(const uint8_t *p, const uint8_t *end,
+                                      STACK_OF(X509_INFO) * lists)
+{
+    PKCS7 *bundle = d2i_PKCS7(NULL, &p, end - p);
+    bool valid = bundle != NULL && PKCS7_type_is_signed(bundle) && bundle->d.sign != NULL;
+    while (valid && sk_X509_CRL_num(bundle->d.sign->crl) > 0) {
+        add_list(lists, sk_X509_CRL_shift(bundle->d.sign->crl));
+    }
+    PKCS7_free(bundle);
+    return valid ? p : NULL;
 }
 
 static const uint8_t *skip_der_certificate(const uint8_t *p, const uint8_t *end)
@@ -49,9 +68,11 @@ static const uint8_t *skip_der_certificate(const uint8_t *p, const uint8_t *end)
 static const uint8_t *read_pem_list(const uint8_t *p, const uint8_t *end,
                                     STACK_OF(X509_INFO) * lists)
 {
-    const uint8_t *body = skip_label(p, end, "-----BEGIN X509 CRL-----");
+    const uint8_t *bundle = skip_label(p, end, "-----BEGIN PKCS7-----");
+    const uint8_t *body = bundle != NULL ? bundle : skip_label(p, end, "-----BEGIN X509 CRL-----");
+    const char *last_line = bundle != NULL ? "-----END PKCS7-----" : "-----END X509 CRL-----";
     const uint8_t *dash = body != NULL ? memchr(body, '-', (size_t)(end - body)) : NULL;
-    const uint8_t *next = dash != NULL ? skip_label(dash, end, "-----END X509 CRL-----") : NULL;
+    const uint8_t *next = dash != NULL ? skip_label(dash, end, last_line) : NULL;
     if (next == NULL) {
         return NULL;
     }
@@ -65,7 +86,7 @@ static const uint8_t *read_pem_list(const uint8_t *p, const uint8_t *end,
     int len = EVP_DecodeBlock(der, digits, n);
     const uint8_t *at = len > 0 ? der : NULL;
     while (at != NULL && der + len - at > 2) { /* padding decodes to one or two more bytes */
-        at = read_der_list(at, der + len, lists);
+        at = (bundle != NULL ? read_der_bundle : read_der_list)(at, der + len, lists);
     }
     next = at != NULL && at != der ? next : NULL;
     free(digits);
@@ -84,6 +105,7 @@ static unsigned extract_lists(uint8_t *text, size_t len, STACK_OF(X509_INFO) * l
         const uint8_t *next = NULL;
         if (*p == (V_ASN1_CONSTRUCTED | V_ASN1_SEQUENCE) && p + 1 < end && p[1] >= 0x80) {
             next = read_der_list(p, end, lists);
+            next = next != NULL ? next : read_der_bundle(p, end, lists);
             next = next != NULL ? next : skip_der_certificate(p, end);
         } else if (!comment) {
             next = read_pem_list(p, end, lists);
@@ -92,6 +114,9 @@ static unsigned extract_lists(uint8_t *text, size_t len, STACK_OF(X509_INFO) * l
         if (next != NULL) {
             memset(p, '\n', (size_t)(next - p));
             p += next - p - 1;
+        }
+        if (*p == '\0' && p > text && p[-1] == '\n') {
+            *p = '\n'; /* the rest of a line break in UTF-16 would hide a certificate after it */
         }
         /* All DER has the tags of an integer and an object identifier, which text never has. */
         *binary = *binary || (*p == V_ASN1_INTEGER || *p == V_ASN1_OBJECT);

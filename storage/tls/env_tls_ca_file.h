@@ -1,8 +1,8 @@
 /* env_tls_ca_file.h: parses a file of CA certificates and revocation lists. Pure and thread-safe.
  *
  * Certificates must be plain PEM. OpenSSL's reader silently skips everything else, which would
- * undo a revocation. Lists are therefore also read as DER, and as PEM that is indented, on one line
- * or in UTF-16. A line that starts with '#' is a comment. */
+ * undo a revocation. Lists are therefore also read as DER, from PKCS #7 bundles, and as PEM that is
+ * indented, on one line or in UTF-16. A line that starts with '#' is a comment. */
 #ifndef SLUICE_ENV_TLS_CA_FILE_H
 #define SLUICE_ENV_TLS_CA_FILE_H
 

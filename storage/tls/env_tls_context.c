@@ -276,6 +276,8 @@ static int judge_list(int ok, X509_STORE_CTX *v)
     case X509_V_ERR_UNABLE_TO_GET_CRL:
     case X509_V_ERR_CRL_HAS_EXPIRED:
     case X509_V_ERR_CRL_NOT_YET_VALID:
+    case X509_V_ERR_DIFFERENT_CRL_SCOPE: /* is_on_any_list() applies these lists, too */
+    case X509_V_ERR_UNHANDLED_CRITICAL_CRL_EXTENSION:
         X509_STORE_CTX_set_error(v, X509_V_OK);
         return 1;
     default:

@@ -26,6 +26,17 @@ sluice, CLUSTER = Sluice(sys.argv[1]), Path(sys.argv[2])
 SECRET = 'dummy/se+cret&"word'
 USE = "sluice:UseConnection"
 CLUSTER_TOOL = Path(__file__).parents[2] / "deploy/cluster"
+SCOPED_LIST_CONFIG = """
+[ca]
+default_ca = defaults
+[defaults]
+database = index
+default_md = default
+default_crl_days = 30
+crl_extensions = extensions
+[extensions]
+issuingDistributionPoint = critical, onlyuser:TRUE
+"""
 
 
 def read_json(*words):
@@ -72,7 +83,23 @@ def revocation_lists():
     def is_reported():
         return "revocation_list_unreadable" in sluice.run("-o", "json", "cluster", "check")[1]
 
+    def bundle(pem, form):
+        words = "openssl", "crl2pkcs7", "-outform", form
+        return subprocess.run(words, input=pem.encode(), capture_output=True, check=True).stdout
+
+    def revoke_in_scope(name):
+        (copy / "index").write_text("")
+        (copy / "ca.cnf").write_text(SCOPED_LIST_CONFIG)
+        ca = "openssl ca -config ca.cnf -cert clients-ca.pem -keyfile clients-ca.key".split()
+        for words in ["-revoke", f"user-{name}.pem"], ["-gencrl", "-out", "scoped"]:
+            subprocess.run(ca + words, cwd=copy, capture_output=True, check=True)
+        return (copy / "scoped").read_bytes()
+
+    authority = original.partition(b"-----BEGIN X509 CRL")[0]
     for form, content in {
+        "a scope": authority + revoke_in_scope("one") + revoke_in_scope("two"),
+        "PKCS #7": original + bundle(lists[0], "PEM") + bundle(lists[1], "DER"),
+        "a certificate after UTF-16": der[0] + lists[1].encode("utf-16") + original,
         "DER after PEM": original + der[0] + der[1],
         "DER before PEM": der[0] + der[1] + original,
         "indented, and CRLF": original
