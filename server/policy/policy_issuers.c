@@ -9,6 +9,7 @@
 
 enum { TENANT_CLAIMS_MAX = 12 };
 
+#define GITHUB "token.actions.githubusercontent.com"
 #define TERRAFORM_CLAIMS \
     "sub", "terraform_organization_id", "terraform_organization_name", "terraform_project_id", \
         "terraform_workspace_id"
@@ -17,7 +18,7 @@ static const struct shared_issuer {
     const char *name;
     const char *claims[TENANT_CLAIMS_MAX]; /* each identifies a tenant; ends with NULL */
 } shared_issuers[] = {
-    {"token.actions.githubusercontent.com",
+    {GITHUB,
      {"sub", "repository", "repository_id", "repository_owner", "repository_owner_id", "enterprise",
       "enterprise_id", "workflow_ref", "job_workflow_ref"}},
     {"vstoken.actions.githubusercontent.com", {"sub"}},
@@ -93,9 +94,41 @@ static bool tenant_is_complete(const char *start, size_t len, const char *claim)
     return at < len;
 }
 
+/* GitHub's users choose the parts of their subjects, and their order. Returns true if one of the
+ * parts has a tenant's whole name. */
+static bool github_subject_names_tenant(struct span pattern)
+{
+    static const char *const keys[] = {"repo:",
+                                       "repository:",
+                                       "repository_id:",
+                                       "repository_owner:",
+                                       "enterprise:",
+                                       "enterprise_id:",
+                                       "workflow_ref:",
+                                       "repository_owner_id:",
+                                       "job_workflow_ref:"};
+    const char *end = pattern.p + pattern.n;
+    for (const char *part = pattern.p; part < end; part++) {
+        for (size_t i = 0; i < ARRAY_LEN(keys) && (part == pattern.p || part[-1] == ':'); i++) {
+            size_t n = strlen(keys[i]);
+            if (n >= (size_t)(end - part) || strncasecmp(part, keys[i], n) != 0) {
+                continue;
+            }
+            const char *at = part + n;
+            while (at < end && (uint8_t)*at > PATTERN_LAST && strchr("/:@", *at) == NULL) {
+                at++;
+            }
+            if (at == end || (uint8_t)*at > PATTERN_LAST) {
+                return true;
+            }
+        }
+    }
+    return false;
+}
+
 /* The tenant is the domain of an address, a part of a subject, the whole of an audience or an id,
  * and the start of other claims. A wildcard or a variable must not take its place. */
-static bool names_tenant(struct span pattern, const char *claim, bool whole)
+static bool names_tenant(struct span pattern, const char *provider, const char *claim, bool whole)
 {
     size_t head = 0, tail = pattern.n;
     while (head < pattern.n && (uint8_t)pattern.p[head] > PATTERN_LAST) {
@@ -113,6 +146,10 @@ static bool names_tenant(struct span pattern, const char *claim, bool whole)
     if (head == 0 || strcmp(claim, "aud") == 0 || strstr(claim, "_id") != NULL) {
         return false;
     }
+    if (whole && strcmp(claim, "sub") == 0 && strcmp(find_issuer(provider)->name, GITHUB) == 0 &&
+        !github_subject_names_tenant(pattern)) {
+        return false;
+    }
     return (strcmp(claim, "sub") != 0 || subject_reaches_tenant(pattern.p, head)) &&
            (!whole || tenant_is_complete(pattern.p, head, claim));
 }
@@ -125,7 +162,7 @@ static bool requires_tenant(const struct policy_condition *c, const char *provid
     bool required = strcasecmp(of_provider ? c->key + n + 1 : c->key, claim) == 0 &&
                     policy_selects_values(c) && c->op->relation == RELATION_EQUAL;
     for (unsigned i = 0; required && i < c->n; i++) {
-        required = names_tenant(c->v[i].text.pattern, claim, whole);
+        required = names_tenant(c->v[i].text.pattern, provider, claim, whole);
     }
     return required;
 }

@@ -185,8 +185,8 @@ static bool check_providers(const struct policy_statement *s, char err[ERR_MAX])
         if (claim != NULL) {
             return err_fail(err,
                             "anyone can get a token from %s, so a condition must require a value "
-                            "of %s that names your organization or user in full, before any "
-                            "wildcard: our-org/*, not our-org*",
+                            "of %s or a similar claim that names your organization or user in "
+                            "full: our-org/* or *@example.com, not our-org*",
                             p->name, claim);
         }
         for (unsigned k = 0; k < s->n_conditions && !restricted; k++) {

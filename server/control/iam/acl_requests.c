@@ -72,28 +72,43 @@ static int check_no_namesakes(const struct access_state *s, const Sluice__Access
     return SLUICE_E_OK;
 }
 
-int acls_check_new_user(const struct access_state *s, const char *account, const char *name,
-                        char err[ERR_MAX])
+/* Returns another user who has the ACLs of the principal `name`, or NULL. */
+static const char *find_mapped_user(const struct access_state *s, const char *account,
+                                    const char *name)
 {
-    int code = SLUICE_E_OK;
+    const char *user = NULL;
     unsigned end =
         strchr(name, '=') != NULL ? access_state_position(s, ACCESS_KAFKA_ACLS, account, "~") : 0;
     for (unsigned i = access_state_position(s, ACCESS_KAFKA_ACLS, account, "");
-         i < end && code == SLUICE_E_OK; i++) {
+         i < end && user == NULL; i++) {
         const struct access_object *o = &s->objects[i];
         bool may_name = strcmp(o->name, name) != 0 && memmem(o->body, o->n, name, strlen(name));
         Sluice__KafkaAcls *all = may_name ? kafka_acls_decode(o->name, o->body, o->n) : NULL;
-        for (size_t k = 0; all != NULL && k < all->n_acls && code == SLUICE_E_OK; k++) {
+        for (size_t k = 0; all != NULL && k < all->n_acls; k++) {
             if (strcmp(all->acls[k]->principal + strlen(ACL_USER_PREFIX), name) == 0) {
-                code = err_code(SLUICE_E_INVALID, err,
-                                "the Kafka ACLs of User:%s apply to the user %s, to whom that "
-                                "subject is mapped: delete them, or choose another name",
-                                name, o->name);
+                user = o->name;
             }
         }
         sluice__kafka_acls__free_unpacked(all, NULL);
     }
-    return code;
+    return user;
+}
+
+static int check_not_mapped(const struct access_state *s, const char *account, const char *name,
+                            const char *advice, char err[ERR_MAX])
+{
+    const char *user = find_mapped_user(s, account, name);
+    return user == NULL ? SLUICE_E_OK
+                        : err_code(SLUICE_E_INVALID, err,
+                                   "the Kafka ACLs of User:%s apply to the user %s, to whom that "
+                                   "subject is mapped: %s",
+                                   name, user, advice);
+}
+
+int acls_check_new_user(const struct access_state *s, const char *account, const char *name,
+                        char err[ERR_MAX])
+{
+    return check_not_mapped(s, account, name, "delete them, or choose another name", err);
 }
 
 static int compare_bindings(const void *a, const void *b)
@@ -144,6 +159,10 @@ int acls_make_entry(const struct call *call, const Sluice__AccessChange *m, stru
                         strchr(m->user, '=') != NULL
                             ? ": name the user to whom kafka-principal-rules maps the subject"
                             : "");
+    }
+    if (m->kind == KIND(ACLS_CLEAR) && o == NULL &&
+        check_not_mapped(call->c->map->access, m->account, m->user, "name that user", err) != 0) {
+        return SLUICE_E_INVALID;
     }
     bool keeps = o != NULL && m->kind != KIND(ACLS_CLEAR);
     Sluice__KafkaAcls *stored =
