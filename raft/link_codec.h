@@ -63,12 +63,13 @@ enum { LINK_NO_READERS = 1 };
 /* Flags of LINK_ALIVE: the sender has such responses in its queue. Older peers ignore them. */
 enum { LINK_SENDING_SEED = 64, LINK_SENDING_REPAIR = 128 };
 enum { LINK_UNHEARD = 1 }; /* flag of LINK_ALIVE: the sender receives nothing from this peer */
-/* Flags of LINK_ALIVE that describe the sender's node. Older peers ignore the last two. */
+/* Flags of LINK_ALIVE that describe the sender's node. Older peers know only the first. */
 enum link_state {
     LINK_SLOW = 2,     /* its network is slow */
     LINK_UNFIT = 4,    /* it should not take over leaderships */
     LINK_STARTING = 8, /* it has just started, and some of its replicas are not current yet */
-    LINK_STATES = LINK_SLOW | LINK_UNFIT | LINK_STARTING
+    LINK_EXPIRED = 16, /* its certificate has expired, so it may be unable to send reports */
+    LINK_STATES = LINK_SLOW | LINK_UNFIT | LINK_STARTING | LINK_EXPIRED
 };
 enum {
     LINK_DISRUPT = 1, LINK_PREVOTE = 2, LINK_GRANTED = 4, LINK_PREVOTE_KNOWN = 8,

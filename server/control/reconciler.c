@@ -339,7 +339,11 @@ static bool idle(struct controller *c, uint64_t now)
 void reconciler_tick(struct controller *c)
 {
     uint64_t now = controller_now(c);
-    if (now < c->rec.next_ms || c->rec.proposals > 0) {
+    if (now < c->rec.next_ms) {
+        return;
+    }
+    if (c->rec.proposals > 0) {
+        verdicts_keep_current(c);
         return;
     }
     c->rec.next_ms = now + PASS_MS;

@@ -61,6 +61,7 @@ static void advertise_states(struct node *n, uint32_t faults, uint64_t now_ms)
     bool unfit = catches_up || conditions_weigh(0, faults).leadership != LEADERSHIP_NORMAL;
     bool starting = catches_up && now_ms - h->running_ms < STARTING_MS;
     links_set_states(&n->clocks, ((faults & CONDITION(SLOW_NETWORK)) != 0 ? LINK_SLOW : 0) |
+                                     (node_tls_expired(n) ? LINK_EXPIRED : 0) |
                                      (unfit ? LINK_UNFIT : 0) | (starting ? LINK_STARTING : 0));
 }
 

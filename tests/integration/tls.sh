@@ -142,7 +142,8 @@ check "all that was put is there" exits 0 "$sluice" get s
 check "  once" cmp <(sort "$work/out") <(sort "$work/put")
 leaders() { "$sluice" -o json shard list s | jq '.[].leader'; }
 leads_nothing() { leaders | grep -q . && ! leaders | grep -qx "$1"; }
-expiring=$(leaders | sort | tail -n 1)
+# The controller's next leader cannot get a new connection, and thus no report, from this node.
+expiring=$("$sluice" -o json cluster status | jq .controller_leader)
 # A loaded node may read the file only after it has expired, and then keeps the old certificate.
 expire() {
     "$sluice" cert node "$certs" "$expiring" 127.0.0.1 --force --days 1 \
@@ -152,4 +153,9 @@ expire() {
 }
 check "a node whose certificate has expired hands its shards over" until_ok 30 expire
 check "  and a new client writes to all of them" exits 0 "$sluice" put s <<<"$(seq 100)"
+is_reported_as_expired() {
+    # The finding node_down would come first.
+    jq -e '.findings[0].kind == "certificate_expired"' <<<"$("$sluice" -o json cluster check)"
+}
+check "  and the check names the certificate" until_ok 20 is_reported_as_expired
 check "no node was started anew" kill -0 "${pids[@]}"

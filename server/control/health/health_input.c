@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "raft/links.h"
+#include "raft/links_timing.h"
 #include "server/control/config/config.h"
 #include "server/control/controller_links.h"
 #include "server/control/controller_status.h"
@@ -39,10 +40,16 @@ static uint64_t node_faults(const struct controller *c, uint32_t id, bool leads)
     if ((findings & health_bit(HEALTH_STALLED)) != 0 && node_reports(c, id)) {
         return fault_if(true, HEALTH_STALLED);
     }
+    const struct links *links = groups_links(c->o.groups);
+    bool is_reported = n != NULL && is_report_current(c, n);
+    if (links_peer_up(links, id) && links_node_is(links, id, LINK_EXPIRED) &&
+        !(is_reported && controller_node_alive(c, id))) {
+        return fault_if(true, HEALTH_CERTIFICATE_EXPIRED);
+    }
     if (!controller_node_alive(c, id)) {
         return fault_if(true, HEALTH_DOWN);
     }
-    if (n == NULL || !is_report_current(c, n)) {
+    if (!is_reported) {
         return fault_if(leads, HEALTH_UNREPORTED);
     }
     return fault_if(n->phase == SLUICE__REPORT__PHASE__UNREPORTED, HEALTH_OLD_VERSION) | findings;

@@ -82,7 +82,8 @@ static const struct {
                           "If its node ID is a mistake, stop it. Otherwise stop the old process."},
     [HEALTH_REVOCATIONS_UNREADABLE] =
         {"$N cannot read all revocation lists, and may accept revoked certificates.",
-         "Repair the CA file that the node's log names. The node then reloads it."},
+         "Repair the CA file that the node's log names. The node then reloads it. Until then, the "
+         "node may be unable to restart."},
     [HEALTH_NODE_QUORUM] = {"$G would not survive the loss of one node ($n).",
                             "Stop no node until the other findings are resolved and all replicas "
                             "are rebuilt."},
@@ -114,8 +115,8 @@ static const struct {
          "After a restart, wait until DNS has the new address."},
     [HEALTH_UNSAFE_GRANTS] =
         {"A stored trust policy or Kafka ACL can apply to callers for whom it was not meant.",
-         "Replace it. Every hour, the controller's leader logs each one as 'does not work as "
-         "written'."},
+         "Replace the policy, or delete the ACL. Every hour, the controller's leader logs each one "
+         "as 'does not work as written'."},
     [HEALTH_LEVEL_HELD] = {"The feature level is held, so an upgrade enables no new features.",
                            "Run 'sluice cluster release' once you no longer need to roll back."},
     [HEALTH_DRILL] = {"This cluster is a read-only copy for a drill. It runs no jobs, and has no "

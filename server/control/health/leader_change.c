@@ -10,11 +10,19 @@ static bool is_recent(const struct controller *c, const struct actual_group *a)
     return a != NULL && controller_now(c) < a->before.until_ms;
 }
 
+/* Returns true if the leader's node is just back, so that it may have stopped leading long ago. */
+static bool leader_has_returned(const struct controller *c, const struct actual_group *a)
+{
+    const struct actual_node *n = actual_node(c, a->leader);
+    return n != NULL && n->up_since_ms > a->since_ms &&
+           controller_now(c) < n->up_since_ms + LEADER_CHANGE_MS;
+}
+
 void leader_change_begin(const struct controller *c, struct actual_group *a)
 {
     const struct map_shard *s = cluster_map_shard_by_group(c->map, a->group);
     bool is_new = s != NULL && a->term == 0 && (s->coming || s->stream->status == STREAM_CREATING);
-    if (!is_new && (!group_led(c, a) || is_recent(c, a))) {
+    if (!is_new && (!group_led(c, a) || is_recent(c, a) || leader_has_returned(c, a))) {
         return; /* changes in quick succession do not prolong the period */
     }
     uint16_t current[ARRAY_LEN(a->before.current)] = {0};

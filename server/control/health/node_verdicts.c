@@ -144,13 +144,9 @@ static void log_change(struct controller *c, struct actual_node *a, const struct
     a->excluded = now.leadership == LEADERSHIP_GIVES_UP;
 }
 
-void verdicts_evaluate(struct controller *c)
+static void update_verdicts(struct controller *c)
 {
     struct verdict *v = c->verdict;
-    node_history_evaluate(c);
-    if (v == NULL) {
-        return;
-    }
     v->n_nodes = c->n_actual_nodes;
     for (unsigned i = 0; i < v->n_nodes; i++) {
         const struct actual_node *a = &c->actual_nodes[i];
@@ -163,11 +159,29 @@ void verdicts_evaluate(struct controller *c)
     verdict_evaluate(v, controller_now(c));
     for (unsigned i = 0; i < v->n_nodes; i++) {
         log_change(c, &c->actual_nodes[i], &v->nodes[i]);
-        if (node_reports(c, c->actual_nodes[i].id)) {
-            add_notes(c, &c->actual_nodes[i], &v->nodes[i]);
-        }
     }
     verdicts_fill_reply(c, c->self, &c->own_verdict);
+}
+
+void verdicts_evaluate(struct controller *c)
+{
+    node_history_evaluate(c);
+    if (c->verdict == NULL) {
+        return;
+    }
+    update_verdicts(c);
+    for (unsigned i = 0; i < c->verdict->n_nodes; i++) {
+        if (node_reports(c, c->actual_nodes[i].id)) {
+            add_notes(c, &c->actual_nodes[i], &c->verdict->nodes[i]);
+        }
+    }
+}
+
+void verdicts_keep_current(struct controller *c)
+{
+    if (c->verdict != NULL && controller_now(c) >= c->verdict->now_ms + REPORT_IDLE_MS) {
+        update_verdicts(c);
+    }
 }
 
 void verdicts_forget(struct controller *c)

@@ -27,6 +27,9 @@ Sluice__NodeVerdict *verdicts_fill_reply(const struct controller *c, uint32_t no
                                          Sluice__NodeVerdict *memory);
 /* Updates all verdicts, and adds their notes. Call it once per pass of the reconciler. */
 void verdicts_evaluate(struct controller *c);
+/* Updates outdated verdicts. Call it while a pass waits for a commit, which can take long if the
+ * leader's own network is slow. */
+void verdicts_keep_current(struct controller *c);
 /* Frees the state of a leadership. */
 void verdicts_forget(struct controller *c);
 

@@ -134,7 +134,9 @@ void check_verdicts(struct operation *op, uint64_t requested_at, unsigned stop,
     check_group_verdicts(op, requested_at, stop, reply, CONTROLLER_GROUP);
     for (const struct map_stream *s = map->streams; s < map->streams + map->n_streams; s++) {
         for (unsigned i = 0; i < s->n_shards; i++) {
-            check_group_verdicts(op, requested_at, stop, reply, s->shards[i].group);
+            if (!s->shards[i].coming) { /* its parents serve until all its replicas have started */
+                check_group_verdicts(op, requested_at, stop, reply, s->shards[i].group);
+            }
         }
     }
 }
