@@ -229,6 +229,9 @@ static void open_storage(struct lane *l)
     if (l->recovered->message[0] != 0 || l->recovered->cut_bytes > 0) {
         log_warn(&l->log, "journal recovered", "lane=%u cut_bytes=%llu note=\"%s\"", l->number, (unsigned long long)l->recovered->cut_bytes, l->recovered->message);
     }
+    if (l->number == 0) {
+        node_health_advertise_unfit(n);
+    }
     struct groups_options go = {
         .env = l->env, .journal = l->journal, .clocks = &n->clocks, .node_id = n->shared.identity.node_id, .lane = l->number, .lanes = n->shared.n_lanes, .incarnation = n->shared.identity.incarnation, .life = n->shared.identity.life,
         .prior_end = l->recovered->prior_end, .born = n->formed.join_incarnation, .address = n->address, .heartbeat_ms = (unsigned)s->heartbeat_ms, .election_ms = (unsigned)s->election_ms,

@@ -12,7 +12,6 @@
 #include "proto/base.h"
 #include "proto/error.h"
 #include "proto/util/err.h"
-#include "raft/links_timing.h"
 #include "server/access/session_policy.h"
 #include "server/access/administrator.h"
 #include "server/keys/secret.h"
@@ -212,7 +211,6 @@ int node_start(struct env *env, const struct settings *settings, struct node **o
     n->shared.env = env;
     n->shared.upcalls = &node_upcalls;
     n->shared.stalls = &n->stalls;
-    links_set_states(&n->clocks, LINK_UNFIT | LINK_STARTING);
     n->shared.settings = *settings;
     n->shared.log = (struct log){ .env = env, .node = (uint32_t)settings->node_id, .json = strcmp(settings->log_format, "json") == 0 };
     log_level_parse(settings->log_level, &n->shared.log.level);

@@ -53,13 +53,26 @@ static void sum_traffic(struct node *n, uint64_t now_ms)
     h->seeded_bytes = seeded;
 }
 
+/* A node that is new to the cluster has no replica that could have fallen behind. */
+static bool has_restarted(const struct node *n)
+{
+    const struct recovered *recovered = n->shared.lanes[0]->recovered;
+    return recovered == NULL || !recovered->blank || n->formed.lost;
+}
+
+void node_health_advertise_unfit(struct node *n)
+{
+    bool starting = !n->came_up && has_restarted(n);
+    links_set_states(&n->clocks, LINK_UNFIT | (starting ? LINK_STARTING : 0));
+}
+
 static void advertise_states(struct node *n, uint32_t faults, uint64_t now_ms)
 {
     struct node_health *h = &n->health;
     h->running_ms = h->running_ms != 0 ? h->running_ms : now_ms;
     bool catches_up = !n->caught_up && !n->came_up;
     bool unfit = catches_up || conditions_weigh(0, faults).leadership != LEADERSHIP_NORMAL;
-    bool starting = catches_up && now_ms - h->running_ms < STARTING_MS;
+    bool starting = catches_up && has_restarted(n) && now_ms - h->running_ms < STARTING_MS;
     links_set_states(&n->clocks, ((faults & CONDITION(SLOW_NETWORK)) != 0 ? LINK_SLOW : 0) |
                                      (node_tls_expired(n) ? LINK_EXPIRED : 0) |
                                      (unfit ? LINK_UNFIT : 0) | (starting ? LINK_STARTING : 0));
@@ -80,7 +93,7 @@ void node_health_tick(struct lane *l)
         return;
     }
     if (n->phase != NODE_PHASE_RUNNING || n->controller == NULL) {
-        links_set_states(&n->clocks, LINK_UNFIT | (n->came_up ? 0 : LINK_STARTING));
+        node_health_advertise_unfit(n);
         return;
     }
     if (n->came_up && links_isolated_ms(groups_links(l->groups)) >= ISOLATED_MS) {
