@@ -62,9 +62,10 @@ def parse_requests():
 
 MESSAGES, ENUMS = parse_proto()
 REQUESTS = parse_requests()
+ERROR_TABLE = read("proto/error.h").partition("#define SLUICE_REASONS")[0]
 ERRORS = {
     int(number): name
-    for name, number in find_all(r"X\(([A-Z_]+), (\d+),", read("proto/error.h"), "error codes")
+    for name, number in find_all(r"X\(([A-Z_]+), (\d+),", ERROR_TABLE, "error codes")
 }
 
 

@@ -75,6 +75,8 @@ def list_printed(sources, commands, run_commands):
         used |= reached
         observed |= reached if command in run_commands else set()
         keys = found["key", f"sluice {command}"] = {k for d in reached for k in d.keys}
+        if any(d.name == "stream_flags_add_json" for d in reached):
+            keys |= sources.stream_settings
         found["table", f"sluice {command}"] = {format_table(t) for d in reached for t in d.tables}
         prints_json = any(d.name == "cli_print_json" for d in reached)
         if prints_json and not keys and command not in (*run_commands, *DATA_KEYS):

@@ -14,6 +14,7 @@ TOKEN = re.compile(
     re.DOTALL | re.MULTILINE,
 )
 KEY = re.compile(r'"([A-Za-z_]\w*)"')
+FIELD = re.compile(r'\.field = "(\w+)"')
 HEADING = re.compile(r'"([A-Z][A-Z0-9 %/-]*)"')
 PRINTED_KEY = re.compile(r'\\"(\w+)\\":')
 
@@ -138,6 +139,11 @@ class Sources:
             for path in sorted((tree / directory).rglob("*.c")):
                 for d in read_definitions(path, str(path.relative_to(tree))):
                     self.by_name[d.name].append(d)
+        table = tree / "proto/stream_options.c"  # the CLI prints the fields that have a unit
+        rows = table.read_text().split("\n    {") if table.exists() else []
+        self.stream_settings = {
+            name for row in rows if ".unit" in row for name in FIELD.findall(row)
+        }
         everything = [d for found in self.by_name.values() for d in found]
         self.definitions, self.commands = everything, {}
         for d in everything:
