@@ -28,7 +28,7 @@ struct node_health {
     uint64_t running_ms; /* when the node began to run */
 };
 
-/* Tells the peers that the node is not running. Lane 0 calls it before it opens its links. */
+/* Advertises that the node is not running. Lane 0 calls it before it opens its links. */
 void node_health_advertise_unfit(struct node *n);
 /* Runs at each tick of every lane. */
 void node_health_tick(struct lane *l);
