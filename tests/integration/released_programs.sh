@@ -147,7 +147,9 @@ if [ -d "$released/client/worker" ]; then
         -e "s|\$repo/deploy/manual|$released/deploy/manual|" \
         "$work/spec/tests/compat/python.sh"
     sed -i "s/' 0 too late, 0 failed'/' 0 failed, .* 0 late'/" "$work/spec/tests/integration/queries.sh"
-    for script in compat/python stores/sql integration/queries script/cli_delivery integration/mappings; do
+    sql=sql/sql
+    [ -e "$work/spec/tests/$sql.sh" ] || sql=stores/sql
+    for script in compat/python "$sql" integration/queries script/cli_delivery integration/mappings; do
         run "the release's ${script#*/} test" new new "$script"
         await_runs
     done
