@@ -147,8 +147,11 @@ if [ -d "$released/client/worker" ]; then
         -e "s|\$repo/deploy/manual|$released/deploy/manual|" \
         "$work/spec/tests/compat/python.sh"
     sed -i "s/' 0 too late, 0 failed'/' 0 failed, .* 0 late'/" "$work/spec/tests/integration/queries.sh"
-    sql=sql/sql
-    [ -e "$work/spec/tests/$sql.sh" ] || sql=stores/sql
+    sql=stores/sql
+    if [ -d "$released/tests/sql" ]; then
+        cp -r "$released/tests/sql" "$work/spec/tests/"
+        sql=sql/sql
+    fi
     for script in compat/python "$sql" integration/queries script/cli_delivery integration/mappings; do
         run "the release's ${script#*/} test" new new "$script"
         await_runs
