@@ -45,6 +45,7 @@ struct settings {
     /* time_scale as far as the controller's leader has confirmed it; until then 0 */
     uint64_t confirmed_time_scale;
     unsigned test_disable_raft, test_disable_journal, test_disable_server; /* simulator only: no flag sets them */
+    bool test_compare_all; /* simulator only: small clusters check incremental work against a full scan */
     unsigned test_features;                                                /* tests only: the feature level of an older program; 0: this one's */
     struct seal_watch *test_seal_watch;                                    /* tests only: server/keys/seal.h */
     uint64_t test_balance_ms;                                              /* tests only: rounds of the balance, and how long nodes must be up before it; 0: as in reconciler_balance.c */
@@ -88,5 +89,11 @@ bool settings_wildcard(const char *address);
 int settings_check(const struct settings *s, char err[256]);
 /* Calls back for every setting: the text of --help. */
 void settings_each(void (*cb)(void *arg, const char *name, const char *type, const char *def, const char *text), void *arg);
+
+/* Returns true if incremental work on this many shards is checked against a full scan. */
+static inline bool settings_compares_all(const struct settings *s, uint64_t shards)
+{
+    return s->test_compare_all && shards <= 256;
+}
 
 #endif

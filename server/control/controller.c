@@ -24,8 +24,9 @@ uint64_t controller_now(const struct controller *c) { return env_now_ms(c->o.env
 struct cluster_map *controller_fresh_map(struct controller *c)
 {
     if (c->map_dirty || c->map == NULL) {
-        struct cluster_map *map = controller_machine_map(c->machine);
+        struct cluster_map *map = controller_machine_next_map(c->machine);
         if (map != NULL) {
+            sluice_assert(!settings_compares_all(c->settings, map->n_shards) || controller_machine_matches(c->machine, map));
             cluster_map_unref(c->map);
             c->map = map;
             c->map_told = false;

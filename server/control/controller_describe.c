@@ -240,7 +240,7 @@ static void read_list(struct call *call)
     Sluice__StreamListReply reply = SLUICE__STREAM_LIST_REPLY__INIT;
     reply.streams = list;
     for (unsigned i = 0; i < map->n_streams; i++) {
-        const struct map_stream *s = &map->streams[i];
+        const struct map_stream *s = cluster_map_at(map, i);
         if (strcmp(s->account, m->account) != 0 || strcmp(s->name, m->after) <= 0 ||
             !is_listed(call, s, m->applications)) {
             continue;

@@ -50,12 +50,12 @@ static uint64_t *collect_hints(const struct controller *c, size_t *n)
 {
     size_t shards = 0;
     for (unsigned i = 0; i < c->map->n_streams; i++) {
-        shards += c->map->streams[i].n_shards;
+        shards += cluster_map_at(c->map, i)->n_shards;
     }
     uint64_t *hints = xmalloc((shards + 1) * sizeof *hints);
     *n = 0;
     for (unsigned i = 0; i < c->map->n_streams; i++) {
-        const struct map_stream *s = &c->map->streams[i];
+        const struct map_stream *s = cluster_map_at(c->map, i);
         for (unsigned k = 0; k < s->n_shards; k++) {
             uint32_t leader = find_leader(c, s->shards[k].group);
             if (leader != 0 && leader != cluster_map_node_with(c->map, &s->shards[k])) {

@@ -339,7 +339,7 @@ static const char *check_coordinator_deletion(const struct controller *c,
                "or have been down for a minute";
     }
     for (unsigned i = 0; i < c->map->n_streams; i++) {
-        const struct map_stream *other = &c->map->streams[i];
+        const struct map_stream *other = cluster_map_at(c->map, i);
         if (internal_stream_is(other->name, INTERNAL_KAFKA_TRANSACTIONS) &&
             other->status != STREAM_DELETING && strcmp(other->account, s->account) == 0 &&
             strcmp(other->name, s->name) != 0) {
@@ -390,8 +390,8 @@ static unsigned replicas_on(const struct cluster_map *map, uint32_t node)
 {
     unsigned n = 0;
     for (unsigned i = 0; i < map->n_streams; i++) {
-        for (unsigned k = 0; k < map->streams[i].n_shards; k++) {
-            n += cluster_map_replica(&map->streams[i].shards[k], node) != NULL;
+        for (unsigned k = 0; k < cluster_map_at(map, i)->n_shards; k++) {
+            n += cluster_map_replica(&cluster_map_at(map, i)->shards[k], node) != NULL;
         }
     }
     return n;

@@ -164,8 +164,8 @@ static void add_rates(const struct actual_group *a, Sluice__NodeInfo *leader)
 static void add_shards(const struct controller *c, const struct cluster_map *map, struct node_infos *nodes, Sluice__ClusterStatusReply *reply)
 {
     for (unsigned i = 0; i < map->n_streams; i++) {
-        for (unsigned k = 0; k < map->streams[i].n_shards; k++) {
-            const struct map_shard *s = &map->streams[i].shards[k];
+        for (unsigned k = 0; k < cluster_map_at(map, i)->n_shards; k++) {
+            const struct map_shard *s = &cluster_map_at(map, i)->shards[k];
             struct shard_look look;
             controller_look(c, s, &look);
             reply->shards++;
@@ -282,11 +282,11 @@ void controller_stats(const struct controller *c, struct controller_stats *out)
         replicas_add_stats(c, map, out);
     }
     for (unsigned i = 0; i < map->n_streams; i++) {
-        out->shards += map->streams[i].n_shards;
-        out->reshards += map->streams[i].n_reshards;
-        for (unsigned k = 0; c->leading && k < map->streams[i].n_shards; k++) {
+        out->shards += cluster_map_at(map, i)->n_shards;
+        out->reshards += cluster_map_at(map, i)->n_reshards;
+        for (unsigned k = 0; c->leading && k < cluster_map_at(map, i)->n_shards; k++) {
             struct shard_look look;
-            controller_look(c, &map->streams[i].shards[k], &look);
+            controller_look(c, &cluster_map_at(map, i)->shards[k], &look);
             out->leaderless += look.leader == 0;
             out->under_replicated += look.under_replicated;
         }

@@ -371,7 +371,7 @@ void reconciler_tick(struct controller *c)
     reconcile_moves(c, map);
     unsigned unwell = 0;
     for (unsigned i = 0; i < map->n_streams; i++) {
-        const struct map_stream *s = &map->streams[i];
+        const struct map_stream *s = cluster_map_at(map, i);
         reconcile_stream(c, s);
         reconcile_reshards(c, s);
         reconcile_scaling(c, s);

@@ -136,7 +136,7 @@ void state_usage_count(struct state_usage *u, const struct cluster_map *map)
     if (advance_version(&u->map_version, map->version)) {
         clear_pools(u, STATE_STREAMS, STATE_STREAM_BYTES);
         for (unsigned i = 0; i < map->n_streams; i++) {
-            count_stream(u, &map->streams[i]);
+            count_stream(u, cluster_map_at(map, i));
         }
     }
     if (map->access != NULL && advance_version(&u->access_version, map->access->version)) {

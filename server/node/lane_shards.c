@@ -199,7 +199,7 @@ void lane_reconcile(struct lane *l)
         l->new_groups = l->map->next_group; /* the first map that shows this life of the node: it has every group that there was when the node came back */
     }
     for (unsigned i = 0; i < l->map->n_streams; i++) {
-        const struct map_stream *stream = &l->map->streams[i];
+        const struct map_stream *stream = cluster_map_at(l->map, i);
         for (unsigned k = 0; k < stream->n_shards; k++) {
             const struct map_shard *m = &stream->shards[k];
             const struct map_replica *mine = cluster_map_replica(m, self);

@@ -397,10 +397,10 @@ static void tell_of_accounts(const struct node *n)
 {
     const char *other = NULL;
     for (unsigned i = 0; i < n->map->n_streams; i++) {
-        if (strcmp(n->map->streams[i].account, node_config_settings(n)->account) == 0) {
+        if (strcmp(cluster_map_at(n->map, i)->account, node_config_settings(n)->account) == 0) {
             return;
         }
-        other = n->map->streams[i].account;
+        other = cluster_map_at(n->map, i)->account;
     }
     if (other != NULL) {
         log_warn(

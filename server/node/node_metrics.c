@@ -122,7 +122,7 @@ static void add_node(struct gather *g)
         m->feature_level_held = controller_holds_level(n->controller);
         m->streams = s.streams;
         for (unsigned i = 0; n->map != NULL && i < n->map->n_streams; i++) {
-            m->streams_migrating += map_stream_is_migrating(&n->map->streams[i]);
+            m->streams_migrating += map_stream_is_migrating(cluster_map_at(n->map, i));
         }
         m->shards = s.shards;
         m->reshards = s.reshards;

@@ -413,7 +413,7 @@ static bool step_put(struct shard *s, struct request *r)
         shard_freeze_refuse(s, r);
         return true;
     }
-    if (s->lane->map != NULL && s->lane->map->has_excess && shard_quota_refuses_storage(s, r)) {
+    if (s->lane->map != NULL && s->lane->map->n_excess > 0 && shard_quota_refuses_storage(s, r)) {
         return true;
     }
     if (faults_enabled() && fault_applies(s->lane, r->caller, r->stream_id)) {

@@ -7,68 +7,19 @@
 #include "proto/base.h"
 #include "proto/internal_stream.h"
 #include "proto/log_group.h"
-#include "proto/util/id_table.h"
 #include "proto/util/lower_bound.h"
 #include "server/state/access_state.h"
 #include "server/state/key_state.h"
 #include "server/state/map/map_config.h"
 #include "server/state/map/map_listeners.h"
-#include "server/state/map_resource.h"
-#include "server/state/map/map_columns.h"
-#include "server/state/map/map_partitions.h"
-#include "server/state/map/map_scaling.h"
 #include "server/state/map/map_compaction.h"
-
-struct map_index {
-    struct id_table groups;         /* group -> struct map_shard */
-    const struct map_stream **ids;  /* streams by id */
-};
+#include "server/state/map/map_streams.h"
 
 struct cluster_map *cluster_map_new(void)
 {
     struct cluster_map *m = xcalloc(1, sizeof *m);
     atomic_init(&m->references, 1);
     return m;
-}
-
-static int compare_ids(const void *a, const void *b)
-{
-    return memcmp((*(const struct map_stream *const *)a)->id, (*(const struct map_stream *const *)b)->id, 16);
-}
-
-static int compare_first(const void *a, const void *b)
-{
-    const struct map_shard *x = *(const struct map_shard *const *)a;
-    const struct map_shard *y = *(const struct map_shard *const *)b;
-    int order = memcmp(x->first.b, y->first.b, sizeof x->first.b);
-    return order != 0 ? order : (x->shard > y->shard) - (x->shard < y->shard);
-}
-
-void cluster_map_finish(struct cluster_map *m)
-{
-    sluice_assert(m->index == NULL);
-    struct map_index *x = xcalloc(1, sizeof *x);
-    m->index = x;
-    x->ids = xcalloc(m->n_streams + 1, sizeof(void *));
-    for (unsigned i = 0; i < m->n_streams; i++) {
-        struct map_stream *s = &m->streams[i];
-        x->ids[i] = s;
-        m->has_excess |= s->excess != EXCESS_NONE;
-        s->open = xcalloc(s->n_shards + 1, sizeof(void *));
-        s->n_open = 0;
-        for (unsigned k = 0; k < s->n_shards; k++) {
-            struct map_shard *shard = &s->shards[k];
-            sluice_assert(k == 0 || shard->shard > s->shards[k - 1].shard);
-            shard->stream = s;
-            id_table_put(&x->groups, shard->group, shard);
-            if (!shard->closed && !shard->coming) {
-                s->open[s->n_open++] = shard;
-            }
-        }
-        qsort(s->open, s->n_open, sizeof(void *), compare_first);
-        map_partitions_index(s);
-    }
-    qsort(x->ids, m->n_streams, sizeof(void *), compare_ids);
 }
 
 struct cluster_map *cluster_map_ref(struct cluster_map *m)
@@ -84,29 +35,7 @@ void cluster_map_unref(struct cluster_map *m)
     if (m == NULL || atomic_fetch_sub_explicit(&m->references, 1, memory_order_acq_rel) != 1) {
         return;
     }
-    struct map_index *x = m->index;
-    if (x != NULL) {
-        id_table_deinit(&x->groups);
-        free(x->ids);
-        free(x);
-    }
-    for (unsigned i = 0; i < m->n_streams; i++) {
-        free(m->streams[i].shards);
-        free(m->streams[i].reshards);
-        free(m->streams[i].open);
-        free(m->streams[i].partitions);
-        free(m->streams[i].chains);
-        map_resource_unref(&m->streams[i].configs);
-        map_resource_unref(&m->streams[i].resource);
-        for (unsigned k = 0; k < m->streams[i].n_consumers; k++) {
-            map_resource_unref(&m->streams[i].consumers[k].resource);
-        }
-        free(m->streams[i].consumers);
-        free(m->streams[i].key_name);
-        map_scaling_unref(m->streams[i].scaling);
-        map_columns_unref(m->streams[i].columns);
-    }
-    free(m->streams);
+    cluster_map_release_streams(m);
     free(m->accounts);
     cluster_keys_unref(m->keys);
     access_state_unref(m->access);
@@ -118,36 +47,13 @@ void cluster_map_unref(struct cluster_map *m)
 
 unsigned cluster_map_streams(const struct cluster_map *m)
 {
-    unsigned n = 0;
-    for (unsigned i = 0; i < m->n_streams; i++) {
-        n += !map_stream_hidden(&m->streams[i]);
-    }
-    return n;
+    return m->n_streams - m->n_hidden;
 }
 
 int map_stream_compare(const struct map_stream *s, const char *account, const char *name)
 {
     int order = strcmp(s->account, account);
     return order != 0 ? order : strcmp(s->name, name);
-}
-
-const struct map_stream *cluster_map_stream(const struct cluster_map *m, const char *account, const char *name)
-{
-    const struct map_stream *v = m->streams;
-    size_t at = LOWER_BOUND(i, m->n_streams, map_stream_compare(&v[i], account, name) < 0);
-    return at < m->n_streams && map_stream_compare(&v[at], account, name) == 0 ? &v[at] : NULL;
-}
-
-const struct map_stream *cluster_map_stream_by_id(const struct cluster_map *m, const uint8_t id[16])
-{
-    const struct map_index *x = m->index;
-    size_t at = LOWER_BOUND(i, m->n_streams, memcmp(x->ids[i]->id, id, 16) < 0);
-    return at < m->n_streams && memcmp(x->ids[at]->id, id, 16) == 0 ? x->ids[at] : NULL;
-}
-
-const struct map_shard *cluster_map_shard_by_group(const struct cluster_map *m, uint64_t group)
-{
-    return id_table_get(&((const struct map_index *)m->index)->groups, group);
 }
 
 const struct map_node *cluster_map_node(const struct cluster_map *m, uint32_t id)

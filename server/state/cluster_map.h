@@ -14,6 +14,7 @@
 #include "proto/feature_levels.h"
 #include "proto/retention.h"
 #include "server/limits.h"
+#include "server/state/map/shared_list.h"
 
 enum { PARENTS_MAX = 2, CHILDREN_MAX = 2, NAME_MAX_LEN = 249, CONTROLLER_GROUP = 1 };
 /* Only a stream's name can exceed SHORT_NAME_MAX, and only from FEATURE_LEVEL_LONG_NAMES. */
@@ -231,8 +232,10 @@ struct cluster_map {
     uint32_t restored_owner; /* the store's owner number at the cluster's restore; 0: none */
     struct map_node nodes[NODES_MAX];
     unsigned n_nodes;
-    struct map_stream *streams; /* by (account, name) */
-    unsigned n_streams;
+    struct shared_list by_name, by_id, by_group; /* private to map/map_streams.c */
+    unsigned n_streams, n_hidden;
+    unsigned n_excess;       /* streams that refuse puts because of a storage quota */
+    uint64_t n_shards;       /* of all streams, including the closed ones */
     struct map_replica controller[NODES_MAX]; /* members of the controller group: voters first */
     unsigned n_controller, n_controller_voters;
     struct map_account *accounts; /* those of which something is kept, by account */
@@ -245,18 +248,19 @@ struct cluster_map {
     struct map_config *config; /* the cluster's settings; a reference; NULL: none are stored yet */
     struct map_listeners *listeners; /* the nodes' named Kafka listeners; a reference */
     uint64_t next_group;     /* group ids below it were given out: such a group that is in no stream was deleted for ever */
-    void *index;             /* own: lookups by id and group */
-    bool has_excess;         /* some stream refuses puts because of a storage quota */
 };
 
-/* An empty map with one reference; the maker fills it (malloc'ed streams, shards, reshards, consumers, accounts; streams in order of (account, name), shards by number), then calls
- * cluster_map_finish() once before it publishes it. */
+/* Returns an empty map with one reference. Its maker adds the streams (map/map_streams.h). */
 struct cluster_map *cluster_map_new(void);
-void cluster_map_finish(struct cluster_map *m);
 struct cluster_map *cluster_map_ref(struct cluster_map *m);
 void cluster_map_unref(struct cluster_map *m);
 /* Compares a stream's account and name with the given ones, in the order of the map's streams. */
 int map_stream_compare(const struct map_stream *s, const char *account, const char *name);
+/* Returns a stream by its position in that order, which is below n_streams. */
+const struct map_stream *cluster_map_at(const struct cluster_map *m, unsigned position);
+unsigned cluster_map_position(const struct cluster_map *m, const struct map_stream *s);
+/* Returns the number of streams that come before this account and name. */
+unsigned cluster_map_lower_bound(const struct cluster_map *m, const char *account, const char *name);
 const struct map_stream *cluster_map_stream(const struct cluster_map *m, const char *account, const char *name);
 /* Returns true for an internal stream (proto/internal_stream.h). */
 bool map_stream_hidden(const struct map_stream *s);

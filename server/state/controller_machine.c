@@ -34,6 +34,7 @@ void controller_machine_free(struct controller_machine *m)
         machine_stream_free(m->streams[i]);
     }
     free(m->streams);
+    machine_touch_all(m);
     free(m->accounts);
     cluster_keys_unref(m->keys);
     access_state_unref(m->access);
@@ -449,6 +450,7 @@ int controller_machine_apply(struct controller_machine *m, uint64_t index, const
         r->code = SLUICE_E_NOT_SUPPORTED; /* no leader that keeps the rule proposes it (F37); the same on every replica that can read it */
     } else if (!controller_machine_known_request(m, e.request_id, r)) {
         uint64_t first_new = m->next_group;
+        machine_touch(m, machine_stream_by_id(m, e.stream_id));
         dispatch(m, &e, r);
         machine_align_copies(m, &e, first_new);
         machine_usage_stream(m, &e);
@@ -478,72 +480,3 @@ const struct access_state *controller_machine_jobs(const struct controller_machi
 }
 bool controller_machine_initialized(const struct controller_machine *m) { return m->initialized; }
 uint64_t controller_machine_time_ms(const struct controller_machine *m) { return m->time_ms; }
-
-/* Tags, policy, consumers and key of a stream. */
-static void map_beside(struct map_stream *to, const struct map_stream *from)
-{
-    to->resource = map_resource_ref(&from->resource);
-    to->key_name = from->key_name != NULL ? xstrdup(from->key_name) : NULL;
-    to->scaling = map_scaling_ref(from->scaling);
-    to->columns = map_columns_ref(from->columns);
-    to->configs = map_resource_ref(&from->configs);
-    if (from->n_partitions > 0) {
-        to->partitions = xmalloc(from->n_partitions * sizeof *to->partitions);
-        memcpy(to->partitions, from->partitions, from->n_partitions * sizeof *to->partitions);
-    }
-    to->consumers = xcalloc(from->n_consumers + 1, sizeof *to->consumers);
-    for (unsigned i = 0; i < from->n_consumers; i++) {
-        to->consumers[i] = from->consumers[i];
-        to->consumers[i].resource = map_resource_ref(&from->consumers[i].resource);
-    }
-}
-
-struct cluster_map *controller_machine_map(const struct controller_machine *m)
-{
-    if (!m->initialized) {
-        return NULL;
-    }
-    struct cluster_map *map = cluster_map_new();
-    map->version = m->index;
-    map->level = m->level;
-    map->restored_owner = m->restored_owner;
-    map->next_group = m->next_group;
-    memcpy(map->cluster_id, m->cluster_id, 16);
-    memcpy(map->nodes, m->nodes, sizeof map->nodes);
-    map->n_nodes = m->n_nodes;
-    for (unsigned pass = 0; pass < 2; pass++) { /* voters first */
-        for (unsigned i = 0; i < m->n_members; i++) {
-            const struct machine_member *x = &m->members[i];
-            if (x->voter == (pass == 0)) {
-                map->controller[map->n_controller++] = (struct map_replica){.node = x->node, .generation = x->generation, .first = x->first};
-                map->n_controller_voters += x->voter;
-            }
-        }
-    }
-    map->streams = xcalloc(m->n_streams + 1, sizeof *map->streams);
-    map->n_streams = m->n_streams;
-    for (unsigned i = 0; i < m->n_streams; i++) {
-        map->streams[i] = *m->streams[i];
-        map->streams[i].shards = xcalloc(m->streams[i]->n_shards, sizeof(struct map_shard));
-        memcpy(map->streams[i].shards, m->streams[i]->shards, m->streams[i]->n_shards * sizeof(struct map_shard));
-        map->streams[i].reshards = xcalloc(m->streams[i]->n_reshards + 1, sizeof(struct map_reshard));
-        if (m->streams[i]->n_reshards > 0) {
-            memcpy(map->streams[i].reshards, m->streams[i]->reshards, m->streams[i]->n_reshards * sizeof(struct map_reshard));
-        }
-        map_beside(&map->streams[i], m->streams[i]);
-    }
-    map->accounts = xcalloc(m->n_accounts + 1, sizeof *map->accounts);
-    map->n_accounts = m->n_accounts;
-    for (unsigned i = 0; i < m->n_accounts; i++) {
-        map->accounts[i] = m->accounts[i];
-    }
-    map->has_token_key = m->has_token_key;
-    memcpy(map->token_key, m->token_key, sizeof map->token_key);
-    map->keys = cluster_keys_ref(m->keys);
-    map->access = access_state_ref(m->access);
-    map->jobs = access_state_ref(m->jobs);
-    map->config = map_config_ref(m->config);
-    map->listeners = map_listeners_ref(m->listeners);
-    cluster_map_finish(map);
-    return map;
-}

@@ -52,6 +52,11 @@ bool controller_machine_initialized(const struct controller_machine *m);
 uint64_t controller_machine_time_ms(const struct controller_machine *m);
 /* A new immutable map (one reference, the caller's), or NULL before INIT. */
 struct cluster_map *controller_machine_map(const struct controller_machine *m);
+/* Returns the same, but shares the unchanged streams with the previous map from this function. Only
+ * entries may have changed the machine since then. */
+struct cluster_map *controller_machine_next_map(struct controller_machine *m);
+/* Compares all streams of the machine and the map. It is slow, and meant for assertions. */
+bool controller_machine_matches(const struct controller_machine *m, const struct cluster_map *map);
 void controller_machine_snapshot(const struct controller_machine *m, struct out_buffer *out);
 /* Encodes what a backup has: a snapshot without usage, metric history and remembered requests. */
 void controller_machine_backup(const struct controller_machine *m, struct out_buffer *out);

@@ -90,6 +90,7 @@ static void discard_stream(struct controller_machine *m, struct map_stream *s)
 {
     struct controller_entry deletion = {.done = true};
     struct controller_result unused = {0};
+    machine_touch(m, s);
     s->status = STREAM_DELETING;
     memcpy(deletion.stream_id, s->id, sizeof deletion.stream_id);
     machine_stream_delete(m, &deletion, &unused);
@@ -222,15 +223,14 @@ static void replace_shards(struct controller_machine *m, struct map_stream *live
     live->shards = all;
     live->n_shards = s->n_shards + kept;
     m->n_shards = m->n_shards - replaced + s->n_shards;
-    for (unsigned i = 0; i < live->n_shards; i++) {
-        id_table_put(&m->groups, all[i].group, &all[i]);
-    }
+    machine_index_shards(m, live);
 }
 
 /* Removes the live compacted copy, and leaves only the point's copy in the image, if it has one. */
 static void replace_stream(struct controller_machine *m, struct controller_machine *image)
 {
     struct map_stream *s = restore_copy_source(image), *live = machine_stream_by_id(m, s->id);
+    machine_touch(m, live);
     replace_shards(m, live, s);
     m->resource_bytes -= machine_stream_resource_bytes(live);
     restore_lineage_take_settings(live, s);

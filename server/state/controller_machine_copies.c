@@ -45,9 +45,7 @@ static void grow_copy(struct controller_machine *m, struct map_stream *copy, uns
                                     .generation = 1};
         hash_range(0, 1, &shard->first, &shard->last);
     }
-    for (unsigned i = 0; i < count; i++) {
-        id_table_put(&m->groups, copy->shards[i].group, &copy->shards[i]);
-    }
+    machine_index_shards(m, copy);
 }
 
 /* Does nothing unless `copy` is a compacted copy in which no two partitions share a shard. */
@@ -60,6 +58,8 @@ static void align_copy(struct controller_machine *m, struct map_stream *copy, ui
     if (count == 0 || (!copy->by_partition && copy->n_shards < count)) {
         return;
     }
+    machine_touch(m, copy);
+    machine_touch(m, source);
     m->n_uncounted -= map_uncounted_shards(copy);
     copy->by_partition = true;
     if (copy->n_shards < count) {

@@ -59,17 +59,6 @@ static bool is_being_replaced(const struct map_shard *s, const struct map_replic
     return false;
 }
 
-static const struct map_stream *find_stream_of(const struct controller_machine *m,
-                                               const struct map_shard *shard)
-{
-    for (unsigned i = 0;; i++) {
-        sluice_assert(i < m->n_streams);
-        if (cluster_map_shard(m->streams[i], shard->shard) == shard) {
-            return m->streams[i];
-        }
-    }
-}
-
 /* The replica stays in the map until the group has removed it, because even a joining one may
  * already vote (F44). */
 static int drop_replica(const struct map_stream *stream, struct map_shard *s, struct map_replica *r)
@@ -112,8 +101,7 @@ int machine_replica_count_op(const struct controller_machine *m, struct map_shar
     for (unsigned i = 0; i < s->n_replicas; i++) {
         struct map_replica *r = &s->replicas[i];
         if (r->node == e->replica_node && r->generation == e->replica_generation) {
-            return e->op == REPLICA_OP_DROP ? drop_replica(find_stream_of(m, s), s, r)
-                                            : keep_replica(r);
+            return e->op == REPLICA_OP_DROP ? drop_replica(s->stream, s, r) : keep_replica(r);
         }
     }
     return SLUICE_E_CONFLICT;

@@ -61,7 +61,16 @@ struct controller_machine {
     uint64_t nodes_changed;        /* index of the last entry that removed a node or added it again; not in snapshots */
     unsigned disabled;             /* simulator: enum server_rule that are switched off; the same on every node */
     unsigned n_uncounted;          /* the sum of map_uncounted_shards() */
+    struct cluster_map *previous;  /* from controller_machine_next_map(); NULL: all has changed */
+    uint8_t (*touched)[16];        /* the ids of the streams that may have changed since then */
+    size_t n_touched, touched_capacity;
 };
+
+/* controller_machine_map.c */
+/* Records that the stream, which may be NULL, changes or is deleted. The stream that an entry names
+ * by its id is touched before the entry is applied, and a new one when it is inserted. */
+void machine_touch(struct controller_machine *m, const struct map_stream *s);
+void machine_touch_all(struct controller_machine *m);
 
 /* controller_machine_streams.c */
 void machine_stream_create(struct controller_machine *m, const struct controller_entry *e, struct controller_result *r);
@@ -136,6 +145,8 @@ void machine_renew_replicas(struct controller_machine *m, uint32_t node);
 bool machine_node_has_replicas(const struct controller_machine *m, uint32_t node);
 /* Inserts a stream (taken over) in order and its shards into the table of groups. False if the name is taken or a group id is. */
 bool machine_stream_insert(struct controller_machine *m, struct map_stream *s);
+/* Updates the table of groups, and the shards' `stream`, after the array of shards has changed. */
+void machine_index_shards(struct controller_machine *m, struct map_stream *s);
 struct map_stream *machine_stream_by_id(const struct controller_machine *m, const uint8_t id[16]);
 /* The second that the numbers of a new shard begin with (proto/seqno.h). */
 uint64_t machine_numbers_s(const struct controller_machine *m);

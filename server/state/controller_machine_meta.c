@@ -281,6 +281,7 @@ void machine_level(struct controller_machine *m, const struct controller_entry *
 {
     (void)r;
     unsigned old_level = m->level;
+    machine_touch_all(m);
     m->level = e->level > m->level ? e->level : m->level; /* never back */
     principals_retire_after_upgrade(m, old_level);
     for (unsigned i = 0; m->level >= FEATURE_LEVEL_KAFKA && i < m->n_streams; i++) {

@@ -22,14 +22,6 @@
 
 /* ---- the list of shards ---- */
 
-/* The array may have moved: the table of groups points into it. */
-static void index_groups(struct controller_machine *m, struct map_stream *s)
-{
-    for (unsigned i = 0; i < s->n_shards; i++) {
-        id_table_put(&m->groups, s->shards[i].group, &s->shards[i]);
-    }
-}
-
 static struct map_shard *shard_append(struct controller_machine *m, struct map_stream *s)
 {
     s->shards = xrealloc(s->shards, (s->n_shards + 1) * sizeof *s->shards);
@@ -38,7 +30,7 @@ static struct map_shard *shard_append(struct controller_machine *m, struct map_s
     new->group = m->next_group++;
     new->shard = s->next_shard++;
     m->n_shards++;
-    index_groups(m, s);
+    machine_index_shards(m, s);
     return new;
 }
 
@@ -50,7 +42,7 @@ static void shard_drop(struct controller_machine *m, struct map_stream *s, uint3
     memmove(old, old + 1, (size_t)(&s->shards[s->n_shards] - (old + 1)) * sizeof *old);
     s->n_shards--;
     m->n_shards--;
-    index_groups(m, s);
+    machine_index_shards(m, s);
 }
 
 /* ---- reshards ---- */

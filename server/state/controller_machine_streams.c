@@ -86,6 +86,14 @@ struct map_stream *machine_stream_by_id(const struct controller_machine *m, cons
                          memcmp(s->id, id, 16) == 0);
 }
 
+void machine_index_shards(struct controller_machine *m, struct map_stream *s)
+{
+    for (unsigned i = 0; i < s->n_shards; i++) {
+        s->shards[i].stream = s;
+        id_table_put(&m->groups, s->shards[i].group, &s->shards[i]);
+    }
+}
+
 bool machine_stream_insert(struct controller_machine *m, struct map_stream *s)
 {
     bool found;
@@ -97,8 +105,10 @@ bool machine_stream_insert(struct controller_machine *m, struct map_stream *s)
         if (s->shards[i].group <= CONTROLLER_GROUP || id_table_get(&m->groups, s->shards[i].group) != NULL) {
             return false; /* only a damaged snapshot can say so; the machine is thrown away */
         }
+        s->shards[i].stream = s;
         id_table_put(&m->groups, s->shards[i].group, &s->shards[i]);
     }
+    machine_touch(m, s);
     if (m->n_streams == m->cap_streams) {
         m->cap_streams = m->cap_streams == 0 ? 16 : m->cap_streams * 2;
         m->streams = xrealloc(m->streams, m->cap_streams * sizeof *m->streams);
@@ -431,6 +441,7 @@ static void unpin_leaders(struct controller_machine *m)
 {
     for (unsigned i = 0; i < m->n_streams; i++) {
         for (unsigned k = 0; k < m->streams[i]->n_shards; k++) {
+            machine_touch(m, m->streams[i]->shards[k].leader_pinned ? m->streams[i] : NULL);
             m->streams[i]->shards[k].leader_pinned = false;
         }
     }
@@ -451,6 +462,7 @@ void machine_replica(struct controller_machine *m, const struct controller_entry
         r->code = SLUICE_E_NOT_FOUND;
         return;
     }
+    machine_touch(m, s->stream);
     switch (e->op) {
     case REPLICA_OP_REPLACE:
         r->code = replica_replace(m, s, e);
@@ -490,6 +502,7 @@ void machine_preferred(struct controller_machine *m, const struct controller_ent
         r->code = s == NULL ? SLUICE_E_NOT_FOUND : SLUICE_E_CONFLICT;
         return;
     }
+    machine_touch(m, s->stream);
     s->preferred_leader = e->replica_node;
     s->leader_pinned = false;
 }
@@ -503,6 +516,7 @@ void machine_renew_replicas(struct controller_machine *m, uint32_t node)
             if (r == NULL) {
                 continue;
             }
+            machine_touch(m, s->stream);
             struct map_replica *by = replacer(s, r);
             if (r->leaving && m->level >= FEATURE_LEVEL_REPLICA_COUNT) {
                 replica_count_doubt_others(s, r);

@@ -30,7 +30,7 @@ static void check_snapshot(const struct controller_machine *m)
     struct cluster_map *map = controller_machine_map(m);
     if (map != NULL) {
         for (unsigned i = 0; i < map->n_streams; i++) {
-            check_partitions(&map->streams[i]);
+            check_partitions(cluster_map_at(map, i));
         }
         cluster_map_unref(map);
     }

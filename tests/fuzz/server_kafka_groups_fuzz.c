@@ -61,7 +61,6 @@ static void end_transactions(struct kafka_group *g)
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
     struct cluster_map *map = cluster_map_new();
-    cluster_map_finish(map);
     struct kafka_groups *t = kafka_groups_new("000000000000");
     t->map = map;
     t->now_ms = 1;

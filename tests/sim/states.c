@@ -47,7 +47,7 @@ static uint64_t map_hash(const struct cluster_map *m)
         h = mix(mix(mix(h, m->nodes[i].id), m->nodes[i].state), m->nodes[i].incarnation);
     }
     for (unsigned i = 0; i < m->n_streams; i++) {
-        const struct map_stream *s = &m->streams[i];
+        const struct map_stream *s = cluster_map_at(m, i);
         h = mix(mix(mix(mix(h, s->status), s->next_shard), s->target), s->n_consumers);
         h = mix(mix(mix(h, s->settings.version), s->settings.retention_hours), s->settings.limits_off);
         for (unsigned k = 0; k < s->n_reshards; k++) {
@@ -140,8 +140,8 @@ void states_check(struct world *w)
     check_maps(w);
     const struct cluster_map *m = world_map(w);
     for (unsigned k = 0; m != NULL && k < m->n_streams; k++) {
-        for (unsigned i = 0; i < m->streams[k].n_shards; i++) {
-            check_shard(w, &m->streams[k].shards[i]);
+        for (unsigned i = 0; i < cluster_map_at(m, k)->n_shards; i++) {
+            check_shard(w, &cluster_map_at(m, k)->shards[i]);
         }
     }
 }

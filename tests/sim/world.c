@@ -207,6 +207,7 @@ void world_make_settings(struct world *w, struct world_node *n)
     snprintf(s->log_level, sizeof s->log_level, w->options.verbose ? "debug" : "error");
     s->test_scrub_rest_ms = p->scrub_ms;
     s->test_balance_ms = p->balance_ms;
+    s->test_compare_all = true;
     if (p->points) {
         points_settings(w, s);
     }

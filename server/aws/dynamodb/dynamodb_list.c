@@ -36,7 +36,7 @@ static const struct map_stream *next_application(const struct dynamodb_request *
     const struct table_listing *l = w->state;
     const struct cluster_map *map = w->c->k->lane->map;
     for (unsigned i = 0; i < map->n_streams; i++) {
-        const struct map_stream *s = &map->streams[i];
+        const struct map_stream *s = cluster_map_at(map, i);
         char last[TABLE_NAME_SIZE];
         if (!internal_stream_is(s->name, INTERNAL_APPLICATION) ||
             strcmp(s->account, w->c->account) != 0 || strcmp(s->name, w->name.stream) <= 0) {

@@ -17,7 +17,7 @@ unsigned long long account_open_shards(const struct call *c)
     const struct cluster_map *m = c->k->lane->map;
     unsigned long long open = 0;
     for (unsigned i = 0; i < m->n_streams; i++) {
-        open += counts(c, &m->streams[i]) && !m->streams[i].on_demand ? m->streams[i].n_open : 0;
+        open += counts(c, cluster_map_at(m, i)) && !cluster_map_at(m, i)->on_demand ? cluster_map_at(m, i)->n_open : 0;
     }
     return open;
 }
@@ -28,7 +28,7 @@ void kinesis_DescribeLimits(struct call *c)
     const struct cluster_map *m = c->k->lane->map;
     uint64_t open = account_open_shards(c), on_demand = 0;
     for (unsigned i = 0; i < m->n_streams; i++) {
-        on_demand += counts(c, &m->streams[i]) && m->streams[i].on_demand;
+        on_demand += counts(c, cluster_map_at(m, i)) && cluster_map_at(m, i)->on_demand;
     }
     struct aws_writer *w = call_writer(c);
     uint64_t quota = quotas_of_account(c->k->lane->access, c->account).of[QUOTA_SHARDS];

@@ -199,7 +199,7 @@ static void write_summary(struct call *c, struct aws_writer *w, const struct map
 /* The first stream of the account behind that name. */
 static unsigned first_after(const struct cluster_map *m, const char *account, const char *name)
 {
-    return LOWER_BOUND(i, m->n_streams, map_stream_compare(&m->streams[i], account, name) <= 0);
+    return LOWER_BOUND(i, m->n_streams, map_stream_compare(cluster_map_at(m, i), account, name) <= 0);
 }
 
 /* From that place on; NULL: none is left. */
@@ -207,10 +207,10 @@ static const struct map_stream *next_listed(const struct cluster_map *m, unsigne
 {
     /* Clients pass each listed name as StreamName, which cannot be that of a long Kafka topic. */
     while (i < m->n_streams &&
-           (map_stream_hidden(&m->streams[i]) || strlen(m->streams[i].name) > SHORT_NAME_MAX)) {
+           (map_stream_hidden(cluster_map_at(m, i)) || strlen(cluster_map_at(m, i)->name) > SHORT_NAME_MAX)) {
         i++;
     }
-    return i < m->n_streams && strcmp(m->streams[i].account, account) == 0 ? &m->streams[i] : NULL;
+    return i < m->n_streams && strcmp(cluster_map_at(m, i)->account, account) == 0 ? cluster_map_at(m, i) : NULL;
 }
 
 void kinesis_ListStreams(struct call *c)
@@ -233,7 +233,7 @@ void kinesis_ListStreams(struct call *c)
     unsigned n_page = 0;
     while (s != NULL && n_page < limit) {
         page[n_page++] = s;
-        s = next_listed(m, (unsigned)(s - m->streams) + 1, c->account);
+        s = next_listed(m, (unsigned)(cluster_map_position(m, s)) + 1, c->account);
     }
     bool more = s != NULL && n_page > 0;
     char next[AWS_NEXT_TOKEN_SIZE];

@@ -184,7 +184,7 @@ static bool add_item_at(struct backup_page *p, const struct cluster_map *map, ui
     }
     i -= map->n_accounts;
     if (i < map->n_streams) {
-        add_stream(p, map, &map->streams[i]);
+        add_stream(p, map, cluster_map_at(map, i));
         return true;
     }
     i -= map->n_streams;

@@ -42,7 +42,7 @@ static unsigned count_dependent_shards(const struct controller *c, uint32_t node
     const struct cluster_map *map = c->map;
     unsigned count = 0;
     for (unsigned i = 0; i < map->n_streams; i++) {
-        const struct map_stream *s = &map->streams[i];
+        const struct map_stream *s = cluster_map_at(map, i);
         for (unsigned k = 0; k < s->n_shards && s->status != STREAM_DELETING; k++) {
             if (shard_needs_node(c, &s->shards[k], node)) {
                 *example = s;

@@ -216,7 +216,8 @@ static void gather_shard(const struct health_gathering *x, const struct map_shar
 static void gather_streams(const struct health_gathering *x, const struct cluster_map *map,
                            bool internal, struct health_group *groups)
 {
-    for (const struct map_stream *s = map->streams; s < map->streams + map->n_streams; s++) {
+    for (unsigned at = 0; at < map->n_streams; at++) {
+        const struct map_stream *s = cluster_map_at(map, at);
         if (map_stream_hidden(s) != internal || s->status == STREAM_DELETING) {
             continue;
         }
@@ -251,7 +252,7 @@ size_t health_count_shards(const struct cluster_map *map)
 {
     size_t n = 0;
     for (unsigned i = 0; i < map->n_streams; i++) {
-        n += map->streams[i].n_shards;
+        n += cluster_map_at(map, i)->n_shards;
     }
     return n;
 }

@@ -141,7 +141,7 @@ void policy_review_step(struct controller *c)
         if (i < streams) {
             review_object(&x, &map->access->objects[i]);
         } else if (i < keys) {
-            review_stream(&x, &map->streams[i - streams]);
+            review_stream(&x, cluster_map_at(map, i - streams));
         } else {
             review_key(&x, &map->keys->keys[i - keys]);
         }

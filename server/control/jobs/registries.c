@@ -123,7 +123,8 @@ const struct map_stream *registry_first_stream(const struct cluster_map *map,
     if (connection_find(map, connection->account, connection->name, REGISTRY) == NULL) {
         return NULL;
     }
-    for (const struct map_stream *s = map->streams; s < map->streams + map->n_streams; s++) {
+    for (unsigned at = 0; at < map->n_streams; at++) {
+        const struct map_stream *s = cluster_map_at(map, at);
         bool eligible =
             s->status != STREAM_DELETING && strcmp(s->account, connection->account) == 0;
         Sluice__StreamDeclaration *d = eligible ? stream_declaration_read(s) : NULL;

@@ -137,8 +137,8 @@ static void send_plan(struct call *call)
 static bool has_pinned_leaders(const struct cluster_map *map)
 {
     for (unsigned i = 0; i < map->n_streams; i++) {
-        for (unsigned k = 0; k < map->streams[i].n_shards; k++) {
-            if (map->streams[i].shards[k].leader_pinned) {
+        for (unsigned k = 0; k < cluster_map_at(map, i)->n_shards; k++) {
+            if (cluster_map_at(map, i)->shards[k].leader_pinned) {
                 return true;
             }
         }

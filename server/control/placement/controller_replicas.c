@@ -108,7 +108,7 @@ static unsigned count_streams_below(const struct controller *c, const struct clu
 {
     unsigned n = 0;
     for (unsigned i = 0; i < map->n_streams; i++) {
-        const struct map_stream *s = &map->streams[i];
+        const struct map_stream *s = cluster_map_at(map, i);
         if (replica_count_required(map, s, c->settings->replicas) > s->replicas) {
             *example = n == 0 || map_stream_hidden(*example) ? s : *example;
             n++;
@@ -141,7 +141,7 @@ bool replicas_need_node(const struct controller *c, uint32_t node, char err[ERR_
     bool counted = n != NULL && (n->state == NODE_ALIVE || n->state == NODE_DEAD);
     unsigned others = replica_count_nodes(map) - counted;
     for (unsigned i = 0; i < map->n_streams && others > 0; i++) {
-        const struct map_stream *s = &map->streams[i];
+        const struct map_stream *s = cluster_map_at(map, i);
         if (replica_count_nodes_needed(s, STREAM_REPLICAS_MAX) > others) {
             char title[STREAM_TITLE_MAX], advice[REPLICAS_ADVICE_MAX];
             err_set(err,
@@ -186,6 +186,6 @@ void replicas_add_stats(const struct controller *c, const struct cluster_map *ma
     const struct map_stream *example = NULL;
     out->streams_below_wanted = count_streams_below(c, map, &example);
     for (unsigned i = 0; i < map->n_streams; i++) {
-        out->shards_pending += replica_count_pending_shards(&map->streams[i]);
+        out->shards_pending += replica_count_pending_shards(cluster_map_at(map, i));
     }
 }

@@ -214,7 +214,7 @@ void placement_view_shard(const struct controller *c, const struct planner_clust
 static struct planner_shard *find_in_view(const struct planner_cluster *p,
                                           const struct cluster_map *map, const struct map_stream *s)
 {
-    uint32_t stream = (uint32_t)(s - map->streams);
+    uint32_t stream = (uint32_t)(cluster_map_position(map, s));
     return &p->shards[LOWER_BOUND(i, p->n_shards, p->shards[i].stream < stream)];
 }
 
@@ -243,11 +243,11 @@ struct planner_cluster *placement_view_build(const struct controller *c,
     placement_view_nodes(c, map, p);
     size_t n = 0;
     for (unsigned i = 0; i < map->n_streams; i++) {
-        n += map->streams[i].n_shards;
+        n += cluster_map_at(map, i)->n_shards;
     }
     p->shards = xmalloc((n + 1) * sizeof *p->shards);
     for (unsigned i = 0; i < map->n_streams; i++) {
-        const struct map_stream *stream = &map->streams[i];
+        const struct map_stream *stream = cluster_map_at(map, i);
         for (unsigned k = 0; k < stream->n_shards && stream->status != STREAM_DELETING; k++) {
             struct planner_shard *s = &p->shards[p->n_shards++];
             placement_view_shard(c, p, &stream->shards[k], s);
@@ -255,7 +255,7 @@ struct planner_cluster *placement_view_build(const struct controller *c,
         }
     }
     for (unsigned i = 0; i < map->n_streams; i++) {
-        attach_shards(p, map, &map->streams[i]);
+        attach_shards(p, map, cluster_map_at(map, i));
     }
     planner_prepare(p);
     return p;

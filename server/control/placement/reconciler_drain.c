@@ -128,8 +128,8 @@ unsigned drain_look(const struct controller *c, const struct cluster_map *map, u
     unsigned left = 0, others = replicas_count_nodes_up(c, map);
     uint32_t to = 0;
     for (unsigned i = 0; i < map->n_streams; i++) {
-        for (unsigned k = 0; k < map->streams[i].n_shards; k++) {
-            const struct map_shard *s = &map->streams[i].shards[k];
+        for (unsigned k = 0; k < cluster_map_at(map, i)->n_shards; k++) {
+            const struct map_shard *s = &cluster_map_at(map, i)->shards[k];
             if (cluster_map_replica(s, node) == NULL) {
                 continue;
             }
@@ -200,8 +200,8 @@ bool drain_is_empty(const struct cluster_map *map, uint32_t node)
     const struct map_node *n = cluster_map_node(map, node);
     bool empty = n != NULL && n->state == NODE_DRAINING;
     for (unsigned i = 0; empty && i < map->n_streams; i++) {
-        for (unsigned k = 0; empty && k < map->streams[i].n_shards; k++) {
-            empty = cluster_map_replica(&map->streams[i].shards[k], node) == NULL;
+        for (unsigned k = 0; empty && k < cluster_map_at(map, i)->n_shards; k++) {
+            empty = cluster_map_replica(&cluster_map_at(map, i)->shards[k], node) == NULL;
         }
     }
     return empty;

@@ -24,7 +24,7 @@ void reconcile_replica_counts(struct controller *c, const struct cluster_map *ma
     unsigned nodes_up = replicas_count_nodes_up(c, map);
     bool may_shrink = replica_count_may_shrink(map, c->settings->replicas, nodes_up);
     for (unsigned i = 0; i < map->n_streams; i++) {
-        const struct map_stream *s = &map->streams[i];
+        const struct map_stream *s = cluster_map_at(map, i);
         uint32_t target = replica_count_target(map, s, c->settings->replicas, nodes_up, may_shrink);
         if (target == s->replicas || s->status == STREAM_DELETING) {
             continue;

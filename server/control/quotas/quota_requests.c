@@ -88,7 +88,7 @@ static bool account_exists(const struct controller *c, const char *account)
         found = strcmp(map->access->objects[i].account, account) == 0;
     }
     for (unsigned i = 0; !found && i < map->n_streams; i++) {
-        found = strcmp(map->streams[i].account, account) == 0;
+        found = strcmp(cluster_map_at(map, i)->account, account) == 0;
     }
     return found;
 }

@@ -88,7 +88,7 @@ struct quota_table quotas_measure(const struct controller *c, const struct clust
         }
     }
     for (unsigned i = 0; i < map->n_streams; i++) {
-        add_stream(&t, c, &map->streams[i]);
+        add_stream(&t, c, cluster_map_at(map, i));
     }
     if (extra != NULL) {
         t.rows[t.n++] = make_row(*extra);
@@ -127,12 +127,13 @@ static enum storage_excess find_excess(const struct quota_table *t, const struct
 
 void reconcile_storage_quotas(struct controller *c, const struct cluster_map *map)
 {
-    if (!c->rec.scaling_due || (!map->has_excess && !quota_state_any(map->access))) {
+    if (!c->rec.scaling_due || (map->n_excess == 0 && !quota_state_any(map->access))) {
         return;
     }
     struct quota_table t = quotas_measure(c, map, NULL);
     bool provisional = !t.complete && controller_now(c) - c->leading_since_ms < SIZES_WAIT_MS;
-    for (const struct map_stream *s = map->streams; s < map->streams + map->n_streams; s++) {
+    for (unsigned at = 0; at < map->n_streams; at++) {
+        const struct map_stream *s = cluster_map_at(map, at);
         enum storage_excess excess = find_excess(&t, map, s, provisional);
         if (excess != s->excess) {
             struct controller_entry e = {.kind = CONTROLLER_STREAM_EXCESS, .excess = excess};

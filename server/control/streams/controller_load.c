@@ -234,7 +234,7 @@ struct stream_stats *controller_stream_stats(const struct controller *c, size_t 
     size_t max = min_u64(c->map->n_streams, c->settings->stream_metrics);
     struct stream_stats *all = xcalloc(max + 1, sizeof *all);
     for (; *n < max; (*n)++) {
-        collect_stream_stats(c, &c->map->streams[*n], &all[*n]);
+        collect_stream_stats(c, cluster_map_at(c->map, *n), &all[*n]);
     }
     return all;
 }

@@ -124,7 +124,7 @@ static bool has_lost_owner(const struct cluster_map *map, const struct map_strea
 void reconcile_internal_streams(struct controller *c, const struct cluster_map *map)
 {
     for (unsigned i = 0; i < map->n_streams; i++) {
-        const struct map_stream *s = &map->streams[i];
+        const struct map_stream *s = cluster_map_at(map, i);
         const struct internal_kind *kind = internal_stream_find(s->name, NULL);
         if (kind == NULL) {
             if (map_stream_compacts(map, s) && s->status != STREAM_DELETING &&

@@ -245,8 +245,8 @@ void kafka_handle_list_config_resources(struct kafka_call *call)
     KAFKA_ARRAY(call, response, config_resources, n_streams + n_nodes);
     response->n_config_resources = 0;
     for (unsigned i = 0; i < n_streams; i++) {
-        if (kafka_topic_is_visible(call, &map->streams[i], KAFKA_TOPIC_DESCRIBE)) {
-            add_resource(call, KAFKA_RESOURCE_TOPIC, map->streams[i].name);
+        if (kafka_topic_is_visible(call, cluster_map_at(map, i), KAFKA_TOPIC_DESCRIBE)) {
+            add_resource(call, KAFKA_RESOURCE_TOPIC, cluster_map_at(map, i)->name);
         }
     }
     for (unsigned i = 0; i < n_nodes; i++) {

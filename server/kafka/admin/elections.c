@@ -50,7 +50,8 @@ static void evaluate_all_topics(struct kafka_call *call)
     const struct cluster_map *map = call->lane->map;
     KAFKA_ARRAY(call, response, replica_election_results, map->n_streams);
     response->n_replica_election_results = 0;
-    for (const struct map_stream *s = map->streams; s < map->streams + map->n_streams; s++) {
+    for (unsigned at = 0; at < map->n_streams; at++) {
+        const struct map_stream *s = cluster_map_at(map, at);
         if (!kafka_topic_is_visible(call, s, KAFKA_TOPIC_DESCRIBE)) {
             continue;
         }

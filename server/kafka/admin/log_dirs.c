@@ -61,7 +61,7 @@ static void survey_topics(struct log_dir_survey *survey)
     const struct cluster_map *map = call->lane->map;
     size_t shards = 0;
     for (unsigned i = 0; i < map->n_streams; i++) {
-        shards += map->streams[i].n_shards;
+        shards += cluster_map_at(map, i)->n_shards;
     }
     survey->replicas = kafka_call_alloc(call, shards * sizeof *survey->replicas);
     KAFKA_ARRAY(call, survey->directory, topics, map->n_streams);
@@ -72,9 +72,9 @@ static void survey_topics(struct log_dir_survey *survey)
         admin_selection_add(&selection, t->topic, t->partitions, t->n_partitions);
     }
     for (unsigned i = 0; i < map->n_streams; i++) {
-        if (admin_selection_has_topic(&selection, &map->streams[i]) &&
-            kafka_topic_is_visible(call, &map->streams[i], KAFKA_TOPIC_OFFSETS)) {
-            survey_topic(survey, &map->streams[i], &selection);
+        if (admin_selection_has_topic(&selection, cluster_map_at(map, i)) &&
+            kafka_topic_is_visible(call, cluster_map_at(map, i), KAFKA_TOPIC_OFFSETS)) {
+            survey_topic(survey, cluster_map_at(map, i), &selection);
         }
     }
 }

@@ -179,8 +179,8 @@ static void describe_all_topics(struct kafka_call *call)
     KAFKA_ARRAY(call, response, topics, map->n_streams + 1);
     int32_t n = 0;
     for (unsigned i = 0; i < map->n_streams && !kafka_call_is_full(call); i++) {
-        if (kafka_topic_is_visible(call, &map->streams[i], KAFKA_TOPIC_DESCRIBE)) {
-            describe_stream(call, &map->streams[i], &response->topics[n++]);
+        if (kafka_topic_is_visible(call, cluster_map_at(map, i), KAFKA_TOPIC_DESCRIBE)) {
+            describe_stream(call, cluster_map_at(map, i), &response->topics[n++]);
         }
     }
     if (kafka_topic_shows_internal(call, KAFKA_INTERNAL_TOPIC)) {

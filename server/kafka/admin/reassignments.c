@@ -281,7 +281,8 @@ void kafka_handle_list_partition_reassignments(struct kafka_call *call)
     response->error_message = NULL;
     KAFKA_ARRAY(call, response, topics, map->n_streams);
     response->n_topics = 0;
-    for (const struct map_stream *s = map->streams; s < map->streams + map->n_streams; s++) {
+    for (unsigned at = 0; at < map->n_streams; at++) {
+        const struct map_stream *s = cluster_map_at(map, at);
         if (admin_selection_has_topic(&selection, s) &&
             kafka_topic_is_visible(call, s, KAFKA_TOPIC_DESCRIBE)) {
             list_topic_changes(&selection, s);

@@ -11,7 +11,7 @@ struct admin_selection admin_selection_make(struct kafka_call *call, int32_t n_t
 
 static bool **flags_of(const struct admin_selection *x, const struct map_stream *s)
 {
-    return &x->partitions[s - x->call->lane->map->streams];
+    return &x->partitions[cluster_map_position(x->call->lane->map, s)];
 }
 
 void admin_selection_add(struct admin_selection *x, const char *topic, const int32_t *partitions,

@@ -115,7 +115,8 @@ static void add_subscriber(const struct kafka_groups *t, struct kafka_group_list
 {
     for (size_t i = 0; i < topics->n; i++) {
         const struct map_stream *s = kafka_groups_topic(t, topics->names[i]);
-        struct kafka_group_list *list = s != NULL ? &by_stream[s - t->map->streams] : NULL;
+        struct kafka_group_list *list =
+            s != NULL ? &by_stream[cluster_map_position(t->map, s)] : NULL;
         if (list != NULL && (list->n == 0 || list->at[list->n - 1] != m)) {
             kafka_group_list_append(list, m);
         }
@@ -130,7 +131,7 @@ static size_t retire_topics(struct kafka_group *g, const struct kafka_group_list
     for (size_t i = g->topics.n; i-- > 0;) {
         struct kafka_group_topic *topic = g->topics.at[i];
         const struct map_stream *s = cluster_map_stream_by_id(map, topic->id);
-        bool subscribed = s != NULL && by_stream[s - map->streams].n > 0;
+        bool subscribed = s != NULL && by_stream[cluster_map_position(map, s)].n > 0;
         g->subscriptions_changed |= subscribed != topic->subscribed;
         topic->subscribed = subscribed;
         for (uint32_t k = 0; !subscribed && k < topic->n_partitions; k++) {
@@ -176,8 +177,9 @@ static bool update_topics(struct kafka_group *g, struct kafka_group_list *by_str
         if (by_stream[i].n == 0) {
             continue;
         }
-        struct kafka_group_topic *topic = extend_topic(g, &map->streams[i], &partitions);
-        complete &= (topic != NULL ? topic->n_partitions : 0) >= map->streams[i].n_partitions;
+        struct kafka_group_topic *topic = extend_topic(g, cluster_map_at(map, i), &partitions);
+        complete &=
+            (topic != NULL ? topic->n_partitions : 0) >= cluster_map_at(map, i)->n_partitions;
         if (topic != NULL) {
             topics[n++] = (struct kafka_subscribed_topic){topic, &by_stream[i]};
         }

@@ -42,8 +42,8 @@ static void count_topic(const struct kafka_groups *t, const char *name,
                         struct kafka_upgrade_size *size)
 {
     const struct map_stream *s = kafka_groups_topic(t, name);
-    if (s != NULL && !size->by_stream[s - t->map->streams]) {
-        size->by_stream[s - t->map->streams] = true;
+    if (s != NULL && !size->by_stream[cluster_map_position(t->map, s)]) {
+        size->by_stream[cluster_map_position(t->map, s)] = true;
         size->bytes += kafka_consumer_topic_bytes(s->name, s->n_partitions);
         size->partitions += s->n_partitions;
     }

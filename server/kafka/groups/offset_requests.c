@@ -347,7 +347,7 @@ static void mark_topics(const struct kafka_groups *t, const char *const *names, 
     for (size_t i = 0; i < n; i++) {
         const struct map_stream *s = kafka_groups_topic(t, names[i]);
         if (s != NULL) {
-            by_stream[s - t->map->streams] = true;
+            by_stream[cluster_map_position(t->map, s)] = true;
         }
     }
 }
@@ -381,7 +381,7 @@ static int16_t delete_partition(struct kafka_group *g, const struct kafka_group_
     if (error != 0) {
         return error;
     }
-    if (subscribed[s - g->table->map->streams]) {
+    if (subscribed[cluster_map_position(g->table->map, s)]) {
         return KAFKA_E_GROUP_SUBSCRIBED_TO_TOPIC;
     }
     size_t index;

@@ -43,8 +43,8 @@ static bool account_has_recent_growth(const struct kafka_call *call)
     }
     uint64_t wall_ms = env_wall_ms(call->lane->env);
     for (unsigned i = 0; i < map->n_streams; i++) {
-        if (kafka_topic_has_grown_within(&map->streams[i], KAFKA_GROWTH_PERIOD_S, wall_ms) &&
-            strcmp(map->streams[i].account, call->account) == 0) {
+        if (kafka_topic_has_grown_within(cluster_map_at(map, i), KAFKA_GROWTH_PERIOD_S, wall_ms) &&
+            strcmp(cluster_map_at(map, i)->account, call->account) == 0) {
             return true;
         }
     }

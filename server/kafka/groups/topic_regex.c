@@ -118,7 +118,8 @@ static void scan_topics(const struct kafka_group *g, struct kafka_group_op *op,
     size_t n = 0;
     const size_t steps_max = kafka_groups_admit_pattern(g->table) ? STEPS_MAX : 0;
     scan->next = NULL;
-    for (const struct map_stream *s = map->streams; s < map->streams + map->n_streams; s++) {
+    for (unsigned at = 0; at < map->n_streams; at++) {
+        const struct map_stream *s = cluster_map_at(map, at);
         if (!is_candidate(g->table, op, s)) {
             continue;
         }

@@ -230,7 +230,7 @@ static void finish_abort(struct forced_abort *f)
 static const struct map_shard *next_shard(struct forced_abort *f)
 {
     for (; f->next_stream < f->map->n_streams; f->next_stream++, f->next_shard = 0) {
-        const struct map_stream *s = &f->map->streams[f->next_stream];
+        const struct map_stream *s = cluster_map_at(f->map, f->next_stream);
         if (map_stream_hidden(s) || s->status == STREAM_DELETING ||
             strcmp(s->account, f->message->account) != 0) {
             continue;

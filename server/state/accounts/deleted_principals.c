@@ -99,17 +99,20 @@ static bool retire_in_resource(const struct principal_filter *f, struct map_reso
     return changed;
 }
 
-static void retire_in_stream(const struct principal_filter *f, struct map_stream *s)
+/* Returns true if the stream has changed. */
+static bool retire_in_stream(const struct principal_filter *f, struct map_stream *s)
 {
-    retire_in_resource(f, &s->resource);
+    bool changed = retire_in_resource(f, &s->resource);
     const char *role = strchr(s->creator, '/');
     if (s->creator[0] != '\0' &&
         f->is_deleted(f, role != NULL, s->account, role != NULL ? role + 1 : s->creator)) {
         s->creator[0] = '\0';
+        changed = true;
     }
     for (unsigned i = 0; i < s->n_consumers; i++) {
-        retire_in_resource(f, &s->consumers[i].resource);
+        changed |= retire_in_resource(f, &s->consumers[i].resource);
     }
+    return changed;
 }
 
 static void retire_in_keys(const struct principal_filter *f, struct controller_machine *m)
@@ -207,7 +210,9 @@ static void retire_everywhere(struct controller_machine *m, struct principal_fil
     }
     f.access = m->access;
     for (unsigned i = 0; i < m->n_streams; i++) {
-        retire_in_stream(&f, m->streams[i]);
+        if (retire_in_stream(&f, m->streams[i])) {
+            machine_touch(m, m->streams[i]);
+        }
     }
     retire_in_keys(&f, m);
     access_state_rewrite(&m->jobs, m->index, retire_in_object, &f);

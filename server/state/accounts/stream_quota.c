@@ -83,14 +83,14 @@ struct quota_view {
     const struct access_state *access;
     unsigned n_streams;
     struct map_stream *const *of_machine;
-    const struct map_stream *of_map;
+    const struct cluster_map *of_map;
     const char *replaced; /* the name of a stream that does not count, or NULL */
 };
 
 static const struct map_stream *get_stream(const struct quota_view *v, unsigned i)
 {
     sluice_assert(v->of_map != NULL || v->of_machine != NULL);
-    return v->of_map != NULL ? &v->of_map[i] : v->of_machine[i];
+    return v->of_map != NULL ? cluster_map_at(v->of_map, i) : v->of_machine[i];
 }
 
 static uint64_t count_available(const struct quota_view *v, struct quota_subject who,
@@ -140,7 +140,7 @@ uint64_t shard_quota_available(const struct controller_machine *m, const char *a
 bool shard_quota_fits(const struct cluster_map *map, const char *account, const char *creator,
                       uint64_t wanted, char err[ERR_MAX])
 {
-    const struct quota_view v = {map->access, map->n_streams, .of_map = map->streams};
+    const struct quota_view v = {map->access, map->n_streams, .of_map = map};
     return count_available_to_both(&v, account, creator, wanted, err) >= wanted;
 }
 

@@ -153,7 +153,7 @@ const struct map_stream *map_internal_locked_source(const struct cluster_map *m,
     const struct internal_kind *kind = internal_stream_find(s->name, NULL);
     bool possible = false;
     for (unsigned i = 0; kind != NULL && kind->derived && !possible && i < m->n_streams; i++) {
-        possible = has_unusable_key(m, &m->streams[i]);
+        possible = has_unusable_key(m, cluster_map_at(m, i));
     }
     if (!possible) {
         return NULL;
@@ -166,7 +166,7 @@ const struct map_stream *map_internal_locked_source(const struct cluster_map *m,
 bool map_has_transactions(const struct cluster_map *m)
 {
     for (unsigned i = 0; i < m->n_streams; i++) {
-        if (internal_stream_is(m->streams[i].name, INTERNAL_KAFKA_TRANSACTIONS)) {
+        if (internal_stream_is(cluster_map_at(m, i)->name, INTERNAL_KAFKA_TRANSACTIONS)) {
             return true;
         }
     }

@@ -57,7 +57,7 @@ const struct map_stream **map_log_groups(const struct cluster_map *m, const char
     const struct map_stream **groups = xcalloc(m->n_streams + 1, sizeof *groups);
     size_t n = 0, prefix_len = strlen(prefix);
     for (unsigned i = 0; i < m->n_streams; i++) {
-        const struct map_stream *s = &m->streams[i];
+        const struct map_stream *s = cluster_map_at(m, i);
         const char *name =
             internal_stream_is(s->name, INTERNAL_LOG_EVENTS) ? map_log_group_name(s) : "";
         if (strcmp(name, after) > 0 && strncmp(name, prefix, prefix_len) == 0 &&

@@ -42,7 +42,7 @@ const struct map_shard *map_shard_predecessor(const struct map_shard *shard);
 /* Returns the nearest earlier shard of the partition that still exists, or NULL. */
 const struct map_shard *map_shard_earlier(const struct map_shard *shard);
 
-/* Builds the partitions' lists of shards, for cluster_map_finish(). */
+/* Builds the partitions' lists of shards, for cluster_map_add(). */
 void map_partitions_index(struct map_stream *s);
 
 #endif

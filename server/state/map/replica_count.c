@@ -108,7 +108,7 @@ bool replica_count_may_shrink(const struct cluster_map *map, uint64_t setting, u
 {
     bool possible = replica_count_all_up(map, nodes_up);
     for (unsigned i = 0; possible && i < map->n_streams; i++) {
-        const struct map_stream *s = &map->streams[i];
+        const struct map_stream *s = cluster_map_at(map, i);
         possible = s->replicas <= nodes_up || replica_count_nodes_needed(s, setting) <= nodes_up;
     }
     return possible;

@@ -259,7 +259,7 @@ static int add_rewind(const struct adoption *a)
 /* ---- the reply ---- */
 
 static void add_shards(Sluice__StoreRestoreReply *reply, Sluice__RestoredShard *rows,
-                       struct map_stream *s, const struct backup_table *omitted)
+                       const struct map_stream *s, const struct backup_table *omitted)
 {
     reply->streams++;
     for (unsigned i = 0; i < s->n_shards; i++) {
@@ -269,8 +269,8 @@ static void add_shards(Sluice__StoreRestoreReply *reply, Sluice__RestoredShard *
         if (shard->origin.restored && reply->n_ends < REPLY_ROWS_MAX) {
             Sluice__RestoredShard *row = &rows[reply->n_ends];
             sluice__restored_shard__init(row);
-            row->stream = s->name;
-            row->account = s->account;
+            row->stream = (char *)s->name;
+            row->account = (char *)s->account;
             row->shard = shard->shard;
             row->end_offset = shard->origin.end;
             row->captured_ms = shard->origin.captured_ms;
@@ -317,7 +317,7 @@ static void send_description(struct call *call, const struct cluster_map *map, u
     bool whole = m->stream[0] == '\0';
     const char *name = m->as_name[0] != '\0' ? m->as_name : m->stream;
     for (unsigned i = 0; i < map->n_streams; i++) {
-        struct map_stream *s = &map->streams[i];
+        const struct map_stream *s = cluster_map_at(map, i);
         if (whole ? !map_stream_hidden(s)
                   : strcmp(s->name, name) == 0 && strcmp(s->account, m->account) == 0) {
             add_shards(&reply, rows, s, omitted);

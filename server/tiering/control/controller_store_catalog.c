@@ -16,7 +16,7 @@ bool store_catalog_is_complete(struct controller *c, char reason[ERR_MAX])
     const struct cluster_map *current = controller_fresh_map(c);
     const uint64_t now_ms = controller_time(c);
     for (unsigned i = 0; i < x->round_map->n_streams; i++) {
-        const struct map_stream *s = &x->round_map->streams[i];
+        const struct map_stream *s = cluster_map_at(x->round_map, i);
         /* A time in the future is that of a former owner with a wrong clock. */
         bool is_new = s->created_ms > x->capture.began_ms && s->created_ms <= now_ms;
         bool needed = is_backed_up(c, s) && s->status != STREAM_DELETING && !is_new;
@@ -82,7 +82,7 @@ void store_catalog_note_deleted(struct controller *c)
         doubt_final_versions(&x->catalog, before, map);
     }
     for (unsigned i = 0; before != NULL && before != map && i < before->n_streams; i++) {
-        const struct map_stream *s = &before->streams[i];
+        const struct map_stream *s = cluster_map_at(before, i);
         const struct internal_kind *kind = internal_stream_find(s->name, NULL);
         if ((kind == NULL || kind->backup == INTERNAL_BACKUP_WITH_OWNER) &&
             cluster_map_stream_by_id(map, s->id) == NULL &&
@@ -172,8 +172,8 @@ static bool needs_complete_round(const struct map_stream *s)
 static void add_restoring(struct controller *c, struct backup_catalog *next)
 {
     const struct backup_table *known = &c->store->rounds.catalog.table;
-    for (const struct map_stream *s = c->map->streams; s < c->map->streams + c->map->n_streams;
-         s++) {
+    for (unsigned at = 0; at < c->map->n_streams; at++) {
+        const struct map_stream *s = cluster_map_at(c->map, at);
         for (const struct map_shard *m = s->shards; m < s->shards + s->n_shards; m++) {
             if (m->origin.restored && !m->origin.with_cluster && !m->origin.is_copy &&
                 m->group >= c->store->rounds.next_group &&

@@ -58,7 +58,7 @@ static const struct map_shard *find_missing(struct controller *c)
     struct store_rounds *x = &c->store->rounds;
     backup_table_sort(&x->cut);
     for (unsigned i = 0; i < x->round_map->n_streams; i++) {
-        const struct map_stream *s = &x->round_map->streams[i];
+        const struct map_stream *s = cluster_map_at(x->round_map, i);
         const bool needed = needs_cut(c, s) && s->status != STREAM_DELETING;
         for (const struct map_shard *m = s->shards; needed && m < s->shards + s->n_shards; m++) {
             const struct backup_entry *e = backup_table_find(&x->cut, s->id, m->shard);
@@ -76,7 +76,8 @@ static const struct map_shard *find_missing(struct controller *c)
 static bool has_deleted_participant(const struct controller *c)
 {
     const struct cluster_map *map = c->store->rounds.round_map;
-    for (const struct map_stream *s = map->streams; s < map->streams + map->n_streams; s++) {
+    for (unsigned at = 0; at < map->n_streams; at++) {
+        const struct map_stream *s = cluster_map_at(map, at);
         if (s->status == STREAM_DELETING && needs_cut(c, s) &&
             map_stream_may_have_transactions(map, s)) {
             return true;

@@ -92,7 +92,7 @@ static bool may_begin(const struct controller *c, bool discards_excluded, char e
                                                   : "this cluster does not own the store");
     }
     for (unsigned i = 0; !discards_excluded && i < c->map->n_streams; i++) {
-        const struct map_stream *s = &c->map->streams[i];
+        const struct map_stream *s = cluster_map_at(c->map, i);
         if (store_config_excludes(m, s->id)) {
             return err_fail(err,
                             "a handover would lose the streams that are excluded from the backup: "
@@ -147,7 +147,8 @@ void store_handover_describe(struct controller *c, Sluice__StoreReply *reply)
 /* Returns a stream whose shards are being created, resharded, restored or deleted, or NULL. */
 static const struct map_stream *find_unsettled(const struct cluster_map *map)
 {
-    for (const struct map_stream *s = map->streams; s < map->streams + map->n_streams; s++) {
+    for (unsigned at = 0; at < map->n_streams; at++) {
+        const struct map_stream *s = cluster_map_at(map, at);
         if (s->status != STREAM_ACTIVE || s->n_reshards > 0 || s->replacing_below != 0) {
             return s;
         }
@@ -163,7 +164,7 @@ static bool has_point(struct controller *c, uint32_t step)
     bool found = x->phase == ROUND_IDLE && x->reached == x->started &&
                  x->capture.handover == step && p->name.term == group_term(c->group);
     for (unsigned i = 0; found && i < c->map->n_streams; i++) {
-        const struct map_stream *s = &c->map->streams[i];
+        const struct map_stream *s = cluster_map_at(c->map, i);
         found = !store_guard_protects(c, s) || store_guard_has_stream(c, s, p->time_ms);
     }
     return found && p->consistent;

@@ -164,7 +164,7 @@ static void list_extents(struct controller *c)
         size_t len = store_shard_prefix(m->stream->id, m->shard, x->after);
         snprintf(x->after + len, sizeof x->after - len, "%016" PRIx64, m->ended_offset);
     }
-    const struct map_stream *s = &x->base_map->streams[x->stream];
+    const struct map_stream *s = cluster_map_at(x->base_map, x->stream);
     store_shard_prefix(s->id, s->shards[x->shard - 1].shard, prefix);
     list_objects(c, prefix, on_extents_listed);
 }

@@ -64,7 +64,7 @@ static uint32_t count_restoring(const struct controller *c)
 {
     uint32_t n = 0;
     for (unsigned i = 0; i < c->map->n_streams; i++) {
-        const struct map_stream *s = &c->map->streams[i];
+        const struct map_stream *s = cluster_map_at(c->map, i);
         for (unsigned k = 0; k < s->n_shards; k++) {
             n += s->shards[k].origin.restored && !has_opened(c, s, &s->shards[k]);
         }
@@ -291,7 +291,7 @@ static void mark_unknown_losses(struct store_description *d, const struct map_sh
 static void check_restored_shards(struct store_description *d, const Sluice__StoreDescribe *m)
 {
     for (unsigned i = 0; i < d->map->n_streams; i++) {
-        const struct map_stream *s = &d->map->streams[i];
+        const struct map_stream *s = cluster_map_at(d->map, i);
         const struct map_stream *topic = map_copy_source(d->map, s->account, s->name);
         bool requested = m->stream[0] == '\0' || is_listed(d->call, m, topic != NULL ? topic : s);
         for (unsigned k = 0; requested && k < s->n_shards; k++) {
@@ -328,13 +328,13 @@ static void send_description(struct store_description *d)
     }
     reply.streams = xcalloc(d->map->n_streams + 1, sizeof *reply.streams);
     for (unsigned i = 0; i < d->map->n_streams; i++) {
-        struct map_stream *s = &d->map->streams[i];
+        const struct map_stream *s = cluster_map_at(d->map, i);
         Sluice__StoreStream *stream = &d->streams[i];
         reply.local_bytes += stream->local_bytes;
         reply.stored_bytes += stream->stored_bytes;
         if (is_listed(call, m, s)) {
-            stream->name = s->name;
-            stream->id = (ProtobufCBinaryData){.len = 16, .data = s->id};
+            stream->name = (char *)s->name;
+            stream->id = (ProtobufCBinaryData){.len = 16, .data = (uint8_t *)s->id};
             stream->excluded = store_config_excludes(config, s->id);
             reply.streams[reply.n_streams++] = stream;
         }
@@ -421,8 +421,8 @@ static void add_status(void *arg, const Sluice__StoreProbeReply *status)
             from->id.len == 16 ? cluster_map_stream_by_id(d->map, from->id.data) : NULL;
         if (s != NULL) { /* a compacted copy counts for its source */
             s = cluster_map_stream_by_id(d->map, map_stream_store_id(d->map, s));
-            d->streams[s - d->map->streams].local_bytes += from->local_bytes;
-            d->streams[s - d->map->streams].stored_bytes += from->stored_bytes;
+            d->streams[cluster_map_position(d->map, s)].local_bytes += from->local_bytes;
+            d->streams[cluster_map_position(d->map, s)].stored_bytes += from->stored_bytes;
         }
     }
     for (size_t i = 0; status != NULL && i < status->n_damage; i++) {

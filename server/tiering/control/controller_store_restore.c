@@ -171,7 +171,7 @@ static const char *describe_own_streams(const struct cluster_map *map, char text
     const struct map_stream *shown = NULL;
     unsigned n = 0;
     for (unsigned i = 0; i < map->n_streams; i++) {
-        const struct map_stream *s = &map->streams[i];
+        const struct map_stream *s = cluster_map_at(map, i);
         if (!restore_discards_stream(s, map->level)) {
             shown = shown == NULL || map_stream_hidden(shown) ? s : shown;
             n++;
@@ -332,7 +332,8 @@ static bool refuse_other_account(struct store_restore *x, const struct controlle
     bool found = false;
     unsigned users = access_state_position(map->access, ACCESS_POLICY, "", "");
     for (unsigned i = 0; !found && i < users + map->n_streams; i++) {
-        account = i < users ? map->access->objects[i].account : map->streams[i - users].account;
+        account =
+            i < users ? map->access->objects[i].account : cluster_map_at(map, i - users)->account;
         found = strcmp(account, own) == 0;
     }
     bool refused = !found && account != NULL;

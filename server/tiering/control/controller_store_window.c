@@ -102,7 +102,8 @@ static void hold_origins(struct controller *c, struct backup_catalog *catalog)
 {
     const struct cluster_map *map = controller_fresh_map(c);
     const uint64_t now = store_round_time(c);
-    for (const struct map_stream *s = map->streams; s < map->streams + map->n_streams; s++) {
+    for (unsigned at = 0; at < map->n_streams; at++) {
+        const struct map_stream *s = cluster_map_at(map, at);
         for (const struct map_shard *shard = s->shards; shard < s->shards + s->n_shards; shard++) {
             if (depends_on_origin(c, s, shard)) {
                 renew_hold(catalog, get_source(s, shard), shard->origin.section.round, now);
@@ -142,7 +143,7 @@ void store_window_carry_holds(struct controller *c, struct backup_catalog *next)
         hold_deleted_origins(c, next);
     }
     for (unsigned i = 0; c->store->config.m->excluded.len > 0 && i < c->map->n_streams; i++) {
-        const struct map_stream *s = &c->map->streams[i];
+        const struct map_stream *s = cluster_map_at(c->map, i);
         if (is_excluded(c, s) && backup_table_find_stream(&x->catalog.table, s->id) != NULL) {
             renew_hold(next, s->id, 0, store_round_time(c));
         }
@@ -181,8 +182,8 @@ void store_window_set_base(struct controller *c, struct cluster_map *map)
     hold_origins(c, &c->store->rounds.catalog);
     backup_floors_begin(&x->floors);
     for (unsigned i = 0; i < c->map->n_streams; i++) {
-        if (!is_held(&sources, c->map->streams[i].id)) {
-            add_floors(c, &c->map->streams[i]);
+        if (!is_held(&sources, cluster_map_at(c->map, i)->id)) {
+            add_floors(c, cluster_map_at(c->map, i));
         }
     }
     backup_catalog_deinit(&sources);
@@ -193,7 +194,8 @@ void store_window_set_base(struct controller *c, struct cluster_map *map)
 static uint64_t find_last_group(const struct cluster_map *map)
 {
     uint64_t last = 0;
-    for (const struct map_stream *s = map->streams; s < map->streams + map->n_streams; s++) {
+    for (unsigned at = 0; at < map->n_streams; at++) {
+        const struct map_stream *s = cluster_map_at(map, at);
         for (unsigned i = 0; i < s->n_shards; i++) {
             last = max_u64(last, s->shards[i].group);
         }
@@ -205,7 +207,7 @@ const struct map_shard *store_window_next_restored(struct controller *c)
 {
     struct store_window *x = &c->store->window;
     for (; x->stream < x->base_map->n_streams; x->stream++, x->shard = 0) {
-        const struct map_stream *s = &x->base_map->streams[x->stream];
+        const struct map_stream *s = cluster_map_at(x->base_map, x->stream);
         while (x->shard < s->n_shards) {
             const struct map_shard *m = &s->shards[x->shard++];
             /* A shard with another group may have been restored again, to a later end. */

@@ -129,7 +129,8 @@ void damage_report_add_unfinished(struct damage_report *r, const struct cluster_
 
 void damage_report_add_discarded(struct damage_report *r, const struct cluster_map *map)
 {
-    for (const struct map_stream *s = map->streams; s < map->streams + map->n_streams; s++) {
+    for (unsigned at = 0; at < map->n_streams; at++) {
+        const struct map_stream *s = cluster_map_at(map, at);
         if (restore_discards_stream(s, map->level)) {
             char title[STREAM_TITLE_MAX], problem[ERR_MAX];
             err_set(problem, "the new cluster's %s is discarded, with its positions",

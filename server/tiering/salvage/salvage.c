@@ -154,7 +154,7 @@ static void warn_if_compacted(const struct salvage *x, const struct map_stream *
 static bool salvage_streams(struct salvage *x)
 {
     for (unsigned i = 0; i < x->map->n_streams; i++) {
-        const struct map_stream *s = &x->map->streams[i];
+        const struct map_stream *s = cluster_map_at(x->map, i);
         uint64_t before = x->uploaded_records;
         for (unsigned k = 0; s->status != STREAM_DELETING && k < s->n_shards; k++) {
             if (!salvage_shard(x, &s->shards[k])) {

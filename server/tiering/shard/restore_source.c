@@ -179,7 +179,7 @@ static bool may_lack_fences(const struct restore_source *x)
     const struct cluster_map *map = x->shard->lane->map;
     bool lacks = dedupe_fences(x->state.dedupe)->n > 0;
     for (unsigned i = 0; !lacks && x->state.next < x->origin.end && i < map->n_streams; i++) {
-        const struct internal_kind *kind = internal_stream_find(map->streams[i].name, NULL);
+        const struct internal_kind *kind = internal_stream_find(cluster_map_at(map, i)->name, NULL);
         lacks = kind != NULL &&
                 (kind->owner == INTERNAL_OF_APPLICATION || kind->owner == INTERNAL_OF_JOB);
     }

@@ -32,7 +32,7 @@ const struct map_stream *unfinished_copy_next(const struct cluster_map *map,
                                               const struct backup_table *table, unsigned *position)
 {
     while (*position < map->n_streams) {
-        const struct map_stream *s = &map->streams[(*position)++];
+        const struct map_stream *s = cluster_map_at(map, (*position)++);
         bool is_dropped =
             s->status == STREAM_DELETING && backup_table_find_stream(table, s->id) == NULL;
         if (unfinished_copy_is(s, table) && !is_dropped && !is_excluded(map, s)) {

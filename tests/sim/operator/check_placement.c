@@ -83,7 +83,8 @@ static bool has_converged(const struct operation *op, char err[ERR_MAX])
             return err_fail(err, "free space on node %u", n->number);
         }
     }
-    for (const struct map_stream *s = map->streams; s < map->streams + map->n_streams; s++) {
+    for (unsigned at = 0; at < map->n_streams; at++) {
+        const struct map_stream *s = cluster_map_at(map, at);
         unsigned wanted = action_wanted_replicas(op, s->name);
         for (const struct map_shard *m = s->shards; m < s->shards + s->n_shards; m++) {
             if (!group_converged(op, m->group, m->replicas, m->n_replicas, wanted, err)) {

@@ -24,12 +24,12 @@ static struct shard_counts count_unhealthy(const struct operation *op, uint64_t 
     const struct cluster_map *map = world_map(op->world);
     struct shard_counts counts = {0};
     for (unsigned i = 0; map != NULL && i < map->n_streams; i++) {
-        for (unsigned k = 0; k < map->streams[i].n_shards; k++) {
-            uint64_t group = map->streams[i].shards[k].group;
+        for (unsigned k = 0; k < cluster_map_at(map, i)->n_shards; k++) {
+            uint64_t group = cluster_map_at(map, i)->shards[k].group;
             bool leaderless = is_outdated(op->groups[group].led_at, requested_at);
             bool under = is_outdated(op->groups[group].replicated_at, requested_at);
             counts.leaderless += leaderless;
-            counts.unavailable += leaderless && !map->streams[i].shards[k].coming;
+            counts.unavailable += leaderless && !cluster_map_at(map, i)->shards[k].coming;
             counts.under_replicated += under;
             counts.example = leaderless || under ? group : counts.example;
         }
@@ -132,7 +132,8 @@ void check_verdicts(struct operation *op, uint64_t requested_at, unsigned stop,
                       reply->answering_node, reply->status, best, (unsigned)truth.example);
     }
     check_group_verdicts(op, requested_at, stop, reply, CONTROLLER_GROUP);
-    for (const struct map_stream *s = map->streams; s < map->streams + map->n_streams; s++) {
+    for (unsigned at = 0; at < map->n_streams; at++) {
+        const struct map_stream *s = cluster_map_at(map, at);
         for (unsigned i = 0; i < s->n_shards; i++) {
             if (!s->shards[i].coming) { /* its parents serve until all its replicas have started */
                 check_group_verdicts(op, requested_at, stop, reply, s->shards[i].group);

@@ -76,7 +76,7 @@ static uint64_t count_joining(const struct operation *op, const struct world_nod
     const struct cluster_map *map = world_map(op->world);
     uint64_t count = 0;
     for (unsigned i = 0; map != NULL && i < map->n_streams; i++) {
-        const struct map_stream *s = &map->streams[i];
+        const struct map_stream *s = cluster_map_at(map, i);
         for (const struct map_shard *m = s->shards; m < s->shards + s->n_shards; m++) {
             for (unsigned k = 0; k < m->n_replicas; k++) {
                 count += m->replicas[k].node == n->number && m->replicas[k].joining;

@@ -48,7 +48,8 @@ static void discover_shards(struct txn_workload *w, const struct cluster_map *ma
 /* The controller counts, because a split needs it. Streams with fewer replicas do not. */
 static bool has_majorities(const struct operation *op, const struct cluster_map *map)
 {
-    for (const struct map_stream *s = map->streams; s < map->streams + map->n_streams; s++) {
+    for (unsigned at = 0; at < map->n_streams; at++) {
+        const struct map_stream *s = cluster_map_at(map, at);
         for (const struct map_shard *m = s->shards; m < s->shards + s->n_shards; m++) {
             if (action_wanted_replicas(op, s->name) == DEFAULT_REPLICAS &&
                 !truth_has_majority(op, m->group)) {

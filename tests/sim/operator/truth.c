@@ -266,7 +266,8 @@ void truth_sample(struct operation *op)
     if (map != NULL) {
         check_new_copies(op, map);
         sample_group(op, map, CONTROLLER_GROUP, 1);
-        for (const struct map_stream *s = map->streams; s < map->streams + map->n_streams; s++) {
+        for (unsigned at = 0; at < map->n_streams; at++) {
+            const struct map_stream *s = cluster_map_at(map, at);
             unsigned wanted = count_joined(map) > 1 ? action_wanted_replicas(op, s->name) : 1;
             for (unsigned i = 0; i < s->n_shards; i++) {
                 sample_group(op, map, s->shards[i].group, wanted);

@@ -122,10 +122,10 @@ static void a_stream_gets_a_key(void **state)
     uint64_t first = w.index;
     machine_through_snapshot(&w.m, 1);
     struct cluster_map *map = controller_machine_map(w.m);
-    assert_true(map->streams[0].status == STREAM_UPDATING && map->streams[0].keying == first && map->streams[0].key[0] == 2);
-    assert_string_equal(map->streams[0].key_name, "alias/a");
+    assert_true(cluster_map_at(map, 0)->status == STREAM_UPDATING && cluster_map_at(map, 0)->keying == first && cluster_map_at(map, 0)->key[0] == 2);
+    assert_string_equal(cluster_map_at(map, 0)->key_name, "alias/a");
     assert_int_equal(map->keys->n_keys, 3);
-    assert_true(before->streams[0].key_name == NULL && before->streams[0].status == STREAM_ACTIVE);
+    assert_true(cluster_map_at(before, 0)->key_name == NULL && cluster_map_at(before, 0)->status == STREAM_ACTIVE);
     cluster_map_unref(before);
     cluster_map_unref(map);
     assert_int_equal(seal(&w, 3, "alias/b"), SLUICE_E_NOT_ACTIVE);
@@ -134,12 +134,12 @@ static void a_stream_gets_a_key(void **state)
     assert_int_equal(known(&w, first), SLUICE_E_CONFLICT); /* told twice, by an old leader and a new one */
     assert_int_equal(seal(&w, 2, "alias/a"), 0);           /* what it is: no change */
     map = controller_machine_map(w.m);
-    assert_true(map->streams[0].status == STREAM_ACTIVE && map->streams[0].keying == 0 && map->streams[0].n_keyed == 1);
+    assert_true(cluster_map_at(map, 0)->status == STREAM_ACTIVE && cluster_map_at(map, 0)->keying == 0 && cluster_map_at(map, 0)->n_keyed == 1);
     cluster_map_unref(map);
     assert_int_equal(seal(&w, 0, ""), 0);
     assert_int_equal(known(&w, w.index), 0);
     map = controller_machine_map(w.m);
-    assert_true(map->streams[0].key[0] == 0 && map->streams[0].key_name == NULL && map->streams[0].n_keyed == 1);
+    assert_true(cluster_map_at(map, 0)->key[0] == 0 && cluster_map_at(map, 0)->key_name == NULL && cluster_map_at(map, 0)->n_keyed == 1);
     cluster_map_unref(map);
     end(&w);
 }
@@ -168,7 +168,7 @@ static void the_key_must_be_usable(void **state)
     e.change = KEY_CHANGE_DESTROY;
     assert_int_equal(key_entry(&w, e), 0);
     struct cluster_map *map = controller_machine_map(w.m);
-    assert_true(map->streams[0].key[0] == 2 && cluster_keys_find(map->keys, map->streams[0].key) == NULL && map->keys->renew);
+    assert_true(cluster_map_at(map, 0)->key[0] == 2 && cluster_keys_find(map->keys, cluster_map_at(map, 0)->key) == NULL && map->keys->renew);
     cluster_map_unref(map);
     end(&w);
 }

@@ -152,7 +152,7 @@ static void deleted_groups_are_gone_for_ever(void **state)
     assert_int_equal(apply(&w, &e).code, 0);
     assert_int_equal(create(&w, "a", 2, 2, 1).code, 0); /* the name is free again, the group ids are not */
     struct cluster_map *map = controller_machine_map(w.m);
-    assert_int_equal(map->streams[0].shards[0].group, 4);
+    assert_int_equal(cluster_map_at(map, 0)->shards[0].group, 4);
     const struct map_replica *want;
     assert_int_equal(cluster_map_verdict(map, 2, 1, 1, &want), REPLICA_REMOVE);
     assert_int_equal(cluster_map_verdict(map, 4, 1, 1, &want), REPLICA_KEEP);
@@ -192,7 +192,7 @@ static void a_moved_replica_leaves_after_the_new_one_votes(void **state)
     init(&w, 5);
     create(&w, "a", 1, 1, 1);
     struct cluster_map *map = controller_machine_map(w.m);
-    uint32_t old = map->streams[0].shards[0].preferred_leader;
+    uint32_t old = cluster_map_at(map, 0)->shards[0].preferred_leader;
     cluster_map_unref(map);
     assert_int_equal(replica(&w, 2, REPLICA_OP_MOVE, old, 1, 4).code, 0);
     assert_int_equal(replica(&w, 2, REPLICA_OP_MOVE, old, 1, 5).code, SLUICE_E_CONFLICT);
@@ -201,7 +201,7 @@ static void a_moved_replica_leaves_after_the_new_one_votes(void **state)
     assert_int_equal(replica(&w, 2, REPLICA_OP_JOINED, 4, 2, 0).code, 0);
     assert_int_equal(replica(&w, 2, REPLICA_OP_JOINED, 4, 2, 0).code, SLUICE_E_CONFLICT); /* once */
     map = controller_machine_map(w.m);
-    const struct map_shard *s = &map->streams[0].shards[0];
+    const struct map_shard *s = &cluster_map_at(map, 0)->shards[0];
     assert_int_equal(s->n_replicas, 4);
     assert_true(cluster_map_replica(s, old)->leaving);
     assert_int_equal(s->preferred_leader, 4);
@@ -209,7 +209,7 @@ static void a_moved_replica_leaves_after_the_new_one_votes(void **state)
     cluster_map_unref(map);
     assert_int_equal(replica(&w, 2, REPLICA_OP_GONE, old, 1, 0).code, 0);
     map = controller_machine_map(w.m);
-    assert_int_equal(map->streams[0].shards[0].n_replicas, 3);
+    assert_int_equal(cluster_map_at(map, 0)->shards[0].n_replicas, 3);
     assert_int_equal(cluster_map_verdict(map, 2, old, 1, NULL), REPLICA_REMOVE);
     cluster_map_unref(map);
     controller_machine_free(w.m);
@@ -225,7 +225,7 @@ static void a_moved_replica_that_lost_its_disk_is_gone(void **state)
     assert_int_equal(replica(&w, 2, REPLICA_OP_MOVE, 1, 1, 4).code, 0);
     assert_int_equal(life(&w, 1, BLANK_LIFE_JUMP, LIFE_BLANK).code, 0);
     struct cluster_map *map = controller_machine_map(w.m);
-    const struct map_shard *s = &map->streams[0].shards[0];
+    const struct map_shard *s = &cluster_map_at(map, 0)->shards[0];
     assert_int_equal(s->n_replicas, 3);
     assert_null(cluster_map_replica(s, 1));
     assert_int_equal(cluster_map_replica(s, 4)->replaces_node, 0);
@@ -257,10 +257,10 @@ static void a_blank_disk_gets_new_generations_once_per_life(void **state)
     assert_int_equal(r.generation, 2);
     struct cluster_map *map = controller_machine_map(w.m);
     for (unsigned i = 0; i < 2; i++) {
-        const struct map_replica *x = cluster_map_replica(&map->streams[0].shards[i], 3);
+        const struct map_replica *x = cluster_map_replica(&cluster_map_at(map, 0)->shards[i], 3);
         assert_int_equal(x->generation, 2);
         assert_true(x->joining && !x->first);
-        assert_int_equal(cluster_map_verdict(map, map->streams[0].shards[i].group, 3, 1, NULL), REPLICA_REPLACED);
+        assert_int_equal(cluster_map_verdict(map, cluster_map_at(map, 0)->shards[i].group, 3, 1, NULL), REPLICA_REPLACED);
     }
     assert_int_equal(map->n_controller, 3);
     assert_int_equal(map->n_controller_voters, 2); /* it votes again only when it caught up */
@@ -270,7 +270,7 @@ static void a_blank_disk_gets_new_generations_once_per_life(void **state)
     cluster_map_unref(map);
     assert_int_equal(life(&w, 3, now + 1, LIFE_CONTROLLER_LOST).generation, 3);
     map = controller_machine_map(w.m);
-    assert_int_equal(cluster_map_replica(&map->streams[0].shards[0], 3)->generation, 2);
+    assert_int_equal(cluster_map_replica(&cluster_map_at(map, 0)->shards[0], 3)->generation, 2);
     cluster_map_unref(map);
     check_snapshot(&w);
     controller_machine_free(w.m);
@@ -318,8 +318,8 @@ static void settings_have_versions(void **state)
     e.retention_hours = 23;
     assert_int_equal(apply(&w, &e).code, SLUICE_E_INVALID);
     struct cluster_map *map = controller_machine_map(w.m);
-    assert_int_equal(map->streams[0].settings.version, 2);
-    assert_int_equal(map->streams[0].settings.retention_hours, 48);
+    assert_int_equal(cluster_map_at(map, 0)->settings.version, 2);
+    assert_int_equal(cluster_map_at(map, 0)->settings.retention_hours, 48);
     cluster_map_unref(map);
     controller_machine_free(w.m);
 }

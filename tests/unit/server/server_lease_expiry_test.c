@@ -14,6 +14,7 @@
 #include "proto/error.h"
 #include "server/application/lease_expiry.h"
 #include "server/application/lease_skip.h"
+#include "server/state/map/map_streams.h"
 
 enum { NOW_MS = 1000000, WRITES_MAX = 16 };
 static uint8_t stream_id[16] = {9};
@@ -24,9 +25,7 @@ static void set_shards(struct leases *t, uint32_t first, uint32_t open)
 {
     struct cluster_map *m = cluster_map_new();
     m->version = t->map != NULL ? t->map->version + 1 : 1;
-    m->streams = xcalloc(1, sizeof *m->streams);
-    m->n_streams = 1;
-    struct map_stream *s = &m->streams[0];
+    struct map_stream stream = {0}, *s = &stream;
     memcpy(s->id, stream_id, sizeof s->id);
     snprintf(s->name, sizeof s->name, "orders");
     snprintf(s->account, sizeof s->account, "1");
@@ -46,7 +45,7 @@ static void set_shards(struct leases *t, uint32_t first, uint32_t open)
                                                       .ended_ms = NOW_MS,
                                                       .ended_offset = i < open ? 100 * (i + 1) : 0};
     }
-    cluster_map_finish(m);
+    cluster_map_add(m, s);
     leases_set_map(t, m);
     cluster_map_unref(m);
 }
@@ -241,7 +240,6 @@ static void delete_stream(struct leases *t, uint64_t now_ms)
 {
     struct cluster_map *m = cluster_map_new();
     m->version = t->map->version + 1;
-    cluster_map_finish(m);
     t->map_ms = now_ms;
     leases_set_map(t, m);
     cluster_map_unref(m);
@@ -301,8 +299,8 @@ static void test_a_skip_moves_only_the_checkpoint_that_its_caller_saw(void **sta
 
 static void restore_first_shard(struct leases *t, uint64_t end)
 {
-    t->map->streams[0].shards[0].origin.restored = true;
-    t->map->streams[0].shards[0].ended_offset = end;
+    cluster_map_at(t->map, 0)->shards[0].origin.restored = true;
+    cluster_map_at(t->map, 0)->shards[0].ended_offset = end;
     leases_set_map(t, t->map);
     commit(t);
 }

@@ -14,6 +14,7 @@
 #include "proto/error.h"
 #include "server/application/lease_clock.h"
 #include "server/application/leases.h"
+#include "server/state/map/map_streams.h"
 #include "tests/unit/golden.h"
 
 static const uint8_t stream_id[16] = {7, 7};
@@ -24,9 +25,8 @@ static struct cluster_map *make_map(void)
     static const char *const names[] = {"orders", "payments"};
     struct cluster_map *m = cluster_map_new();
     m->version = 1;
-    m->streams = xcalloc(ARRAY_LEN(names), sizeof *m->streams);
-    for (; m->n_streams < ARRAY_LEN(names); m->n_streams++) {
-        struct map_stream *s = &m->streams[m->n_streams];
+    while (m->n_streams < ARRAY_LEN(names)) {
+        struct map_stream stream = {0}, *s = &stream;
         memcpy(s->id, stream_id, 16);
         s->id[0] += (uint8_t)m->n_streams;
         snprintf(s->name, sizeof s->name, "%s", names[m->n_streams]);
@@ -36,8 +36,8 @@ static struct cluster_map *make_map(void)
             s->shards[s->n_shards] = (struct map_shard){
                 .shard = s->n_shards, .group = 10 + 2 * m->n_streams + s->n_shards, .opened = true};
         }
+        cluster_map_add(m, s);
     }
-    cluster_map_finish(m);
     return m;
 }
 
@@ -152,7 +152,6 @@ static void test_checkpoint_counts(void **state)
 
     struct cluster_map *empty = cluster_map_new();
     empty->version = 2;
-    cluster_map_finish(empty);
     leases_set_map(t, empty);
     cluster_map_unref(empty);
     assert_int_equal(leases_collect_writes(t, w, 4), 2);

@@ -15,6 +15,7 @@
 #include "proto/base.h"
 #include "proto/error.h"
 #include "server/application/leases.h"
+#include "server/state/map/map_streams.h"
 
 enum {
     SHARDS = 60,
@@ -98,9 +99,7 @@ static void new_map(struct leases_world *w)
 {
     struct cluster_map *m = cluster_map_new();
     m->version = w->map != NULL ? w->map->version + 1 : 1;
-    m->streams = xcalloc(1, sizeof *m->streams);
-    m->n_streams = 1;
-    struct map_stream *s = &m->streams[0];
+    struct map_stream stream = {0}, *s = &stream;
     memcpy(s->id, stream_id, 16);
     snprintf(s->name, sizeof s->name, "orders");
     snprintf(s->account, sizeof s->account, "1");
@@ -119,7 +118,7 @@ static void new_map(struct leases_world *w)
             memcpy(k->parents, x->parents, sizeof k->parents);
         }
     }
-    cluster_map_finish(m);
+    cluster_map_add(m, s);
     cluster_map_unref(w->map);
     w->map = m;
 }

@@ -45,7 +45,7 @@ static void refresh_map(struct partition_world *w)
 {
     cluster_map_unref(w->map);
     w->map = controller_machine_map(w->machine);
-    w->stream = &w->map->streams[0];
+    w->stream = cluster_map_at(w->map, 0);
 }
 
 static int apply_entry(struct partition_world *w, struct controller_entry e)

@@ -49,8 +49,8 @@ static int apply_to_shard(struct controller_entry e)
 static void assert_leader(uint32_t node, bool pinned)
 {
     struct cluster_map *map = controller_machine_map(machine);
-    assert_int_equal(map->streams[0].shards[0].preferred_leader, node);
-    assert_int_equal(map->streams[0].shards[0].leader_pinned, pinned);
+    assert_int_equal(cluster_map_at(map, 0)->shards[0].preferred_leader, node);
+    assert_int_equal(cluster_map_at(map, 0)->shards[0].leader_pinned, pinned);
     cluster_map_unref(map);
 }
 

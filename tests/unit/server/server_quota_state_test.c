@@ -52,8 +52,8 @@ static void entries_need_their_level_and_survive_snapshots(void **state)
     }
     struct cluster_map *map = controller_machine_map(m);
     assert_int_equal(map->n_streams, 1);
-    assert_string_equal(map->streams->creator, "ann");
-    assert_int_equal(map->streams->excess, EXCESS_OF_USER);
+    assert_string_equal(cluster_map_at(map, 0)->creator, "ann");
+    assert_int_equal(cluster_map_at(map, 0)->excess, EXCESS_OF_USER);
     const struct quota_subject ann = {QUOTA_OF_USER, "000000000000", "ann"};
     struct quota_values v = quota_state_effective(map->access, ann);
     const struct quota_values expected = {{4096, 0, 0, 1, 256}};
@@ -64,7 +64,7 @@ static void entries_need_their_level_and_survive_snapshots(void **state)
     cluster_map_unref(map);
     assert_int_equal(apply_golden(&m, TOMBSTONES), 0);
     map = controller_machine_map(m);
-    assert_int_equal(map->streams->excess, EXCESS_OF_ACCOUNT | EXCESS_ADMITS_TOMBSTONES);
+    assert_int_equal(cluster_map_at(map, 0)->excess, EXCESS_OF_ACCOUNT | EXCESS_ADMITS_TOMBSTONES);
     cluster_map_unref(map);
     controller_machine_free(m);
 }
@@ -78,7 +78,8 @@ static void a_shard_rolls_although_the_quota_is_used_up(void **state)
     }
     assert_int_equal(apply_golden(&m, ROLL), SLUICE_E_CONFLICT);
     struct cluster_map *map = controller_machine_map(m);
-    assert_true(map->streams->n_shards == 2 && map->streams->reshards->n_children == 1);
+    assert_true(cluster_map_at(map, 0)->n_shards == 2 &&
+                cluster_map_at(map, 0)->reshards->n_children == 1);
     cluster_map_unref(map);
     controller_machine_free(m);
 }

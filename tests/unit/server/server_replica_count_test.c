@@ -94,13 +94,13 @@ static void apply_through(unsigned last)
 
 static void assert_counts(uint32_t replicas, uint32_t wanted)
 {
-    assert_int_equal(map->streams[0].replicas, replicas);
-    assert_int_equal(map->streams[0].wanted_replicas, wanted);
+    assert_int_equal(cluster_map_at(map, 0)->replicas, replicas);
+    assert_int_equal(cluster_map_at(map, 0)->wanted_replicas, wanted);
 }
 
 static const struct map_shard *the_shard(void)
 {
-    return &map->streams[0].shards[0];
+    return &cluster_map_at(map, 0)->shards[0];
 }
 
 static void the_golden_entries_keep_their_bytes(void **state)
@@ -166,7 +166,7 @@ static int apply_count(uint32_t replicas, uint32_t wanted)
 {
     struct controller_entry e = {
         .kind = CONTROLLER_STREAM_REPLICAS, .replicas = replicas, .wanted_replicas = wanted};
-    memcpy(e.stream_id, map->streams[0].id, sizeof e.stream_id);
+    memcpy(e.stream_id, cluster_map_at(map, 0)->id, sizeof e.stream_id);
     return apply_entry(&e);
 }
 
@@ -190,7 +190,7 @@ static void a_snapshot_has_the_least_count(void **state)
     size_t n = golden_read("server_controller_fuzz.raised", bytes, sizeof bytes);
     struct out_buffer out = {0};
     apply_through(RAISE);
-    assert_int_equal(replica_count_least(&map->streams[0]), 2);
+    assert_int_equal(replica_count_least(cluster_map_at(map, 0)), 2);
     controller_machine_snapshot(machine, &out);
     assert_int_equal(out.len, n - 1);
     assert_memory_equal(out.data, bytes + 1, out.len);
@@ -250,7 +250,7 @@ static void a_spare_replica_needs_level_16(void **state)
                      0);
     assert_int_equal(apply_entry(&e), 0);
     assert_counts(2, 3);
-    assert_true(map->streams[0].spare_replica);
+    assert_true(cluster_map_at(map, 0)->spare_replica);
     bytes[n - 1] = 0x84;
     assert_int_equal(controller_entry_decode(&e, bytes, n), SLUICE_E_INVALID);
 }

@@ -12,6 +12,7 @@
 
 #include "proto/base.h"
 #include "server/control/streams/stream_events.h"
+#include "server/state/map/map_streams.h"
 
 static struct {
     unsigned lines;
@@ -106,20 +107,21 @@ static void streams_that_are_gone_are_forgotten(void **state)
     enum { STREAMS = 40 };
     struct id_table all = {0};
     struct cluster_map *map = cluster_map_new();
-    map->streams = xcalloc(STREAMS / 2, sizeof *map->streams);
-    struct map_stream deleted[STREAMS / 2] = {0};
+    struct map_stream kept[STREAMS / 2] = {0}, deleted[STREAMS / 2] = {0};
     for (unsigned i = 0; i < STREAMS; i++) {
-        struct map_stream *s = i % 2 == 0 ? &map->streams[map->n_streams++] : &deleted[i / 2];
+        struct map_stream *s = i % 2 == 0 ? &kept[i / 2] : &deleted[i / 2];
         snprintf(s->name, sizeof s->name, "s%02u", i);
         s->id[0] = (uint8_t)(i + 1);
         s->id[3] = (uint8_t)(i * 37);
         stream_events_get_or_create(&all, s)->capacity = i;
+        if (i % 2 == 0) {
+            cluster_map_add(map, s);
+        }
     }
-    cluster_map_finish(map);
     stream_events_forget(&all, map);
     assert_int_equal(all.n, STREAMS / 2);
     for (unsigned i = 0; i < STREAMS / 2; i++) {
-        assert_int_equal(stream_events(&all, &map->streams[i])->capacity, 2 * i);
+        assert_int_equal(stream_events(&all, &kept[i])->capacity, 2 * i);
         assert_null(stream_events(&all, &deleted[i]));
     }
     stream_events_forget(&all, NULL);

@@ -32,6 +32,7 @@ void node_main(struct env *env, void *arg)
     t->watch.passed = t->w->passed;
     env->watch = t->w->passed != NULL ? &t->watch : NULL;
     settings_defaults(&s);
+    s.test_compare_all = true;
     s.node_id = t->at + 1;
     snprintf(s.data, sizeof s.data, "data");
     snprintf(s.listen, sizeof s.listen, "n%u:4570", t->at + 1);

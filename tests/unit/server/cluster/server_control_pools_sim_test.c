@@ -469,7 +469,7 @@ static void on_gathered(void *arg, const struct job_gather_result *r)
 
 static void gather_statuses(void *served)
 {
-    const uint64_t group = front_node()->map->streams[0].shards[0].group;
+    const uint64_t group = cluster_map_at(front_node()->map, 0)->shards[0].group;
     for (unsigned i = 0; i <= JOB_GATHERS_MAX; i++) {
         const bool last = i == JOB_GATHERS_MAX;
         const struct job_gather_options o = {

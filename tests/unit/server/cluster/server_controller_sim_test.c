@@ -58,6 +58,7 @@ static void node_main(struct env *env, void *arg)
     struct test_node *t = arg;
     struct settings s;
     settings_defaults(&s);
+    s.test_compare_all = true;
     s.node_id = t->id;
     snprintf(s.data, sizeof s.data, "data");
     snprintf(s.listen, sizeof s.listen, "n%u:4570", t->id);
@@ -368,8 +369,8 @@ static void check_renewed(struct world *w, unsigned teller, uint32_t node)
 {
     const struct cluster_map *map = w->nodes[teller].node->map;
     for (unsigned i = 0; i < map->n_streams; i++) {
-        for (unsigned k = 0; k < map->streams[i].n_shards; k++) {
-            const struct map_replica *r = cluster_map_replica(&map->streams[i].shards[k], node);
+        for (unsigned k = 0; k < cluster_map_at(map, i)->n_shards; k++) {
+            const struct map_replica *r = cluster_map_replica(&cluster_map_at(map, i)->shards[k], node);
             CHECK(r == NULL || (r->generation > 1 && !r->first));
         }
     }
@@ -652,9 +653,9 @@ static void run_storm(uint64_t seed)
     }
     CHECK(cluster_map_stream(map, "000000000000", "keep") != NULL);
     for (unsigned i = 0; i < map->n_streams; i++) {
-        CHECK(map->streams[i].status == STREAM_ACTIVE);
-        for (unsigned k = 0; k < map->streams[i].n_shards; k++) {
-            const struct map_shard *x = &map->streams[i].shards[k];
+        CHECK(cluster_map_at(map, i)->status == STREAM_ACTIVE);
+        for (unsigned k = 0; k < cluster_map_at(map, i)->n_shards; k++) {
+            const struct map_shard *x = &cluster_map_at(map, i)->shards[k];
             CHECK(x->n_replicas == 3);
             for (unsigned r = 0; r < 3; r++) {
                 CHECK(!x->replicas[r].joining && !x->replicas[r].leaving && cluster_map_replica(x, x->replicas[r].node) == &x->replicas[r]);

@@ -403,8 +403,8 @@ static struct inventory count_objects(const struct node *node)
     const struct cluster_map *map = node->map;
     struct inventory n = {.streams = map->n_streams};
     for (unsigned i = 0; i < map->n_streams; i++) {
-        n.open_shards += map->streams[i].n_open;
-        n.consumers += map->streams[i].n_consumers;
+        n.open_shards += cluster_map_at(map, i)->n_open;
+        n.consumers += cluster_map_at(map, i)->n_consumers;
     }
     n.access_objects = map->access != NULL ? map->access->n : 0;
     n.keys = map->keys != NULL ? map->keys->n_keys : 0;

@@ -95,8 +95,8 @@ static const struct map_stream *find_stream(struct world *w, const char *prefix)
 {
     const struct cluster_map *map = w->nodes[0].node->map;
     for (unsigned i = 0; i < map->n_streams; i++) {
-        if (begins_with(map->streams[i].name, prefix)) {
-            return &map->streams[i];
+        if (begins_with(cluster_map_at(map, i)->name, prefix)) {
+            return cluster_map_at(map, i);
         }
     }
     return NULL;

@@ -69,7 +69,7 @@ static bool has_whole_state(struct world *w, unsigned i)
     }
     unsigned consumers = 0;
     for (unsigned k = 0; k < n->map->n_streams; k++) {
-        consumers += n->map->streams[k].n_consumers;
+        consumers += cluster_map_at(n->map, k)->n_consumers;
     }
     return consumers == STREAMS * CONSUMERS;
 }

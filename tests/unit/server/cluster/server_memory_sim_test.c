@@ -116,7 +116,7 @@ STORY(lanes_share_the_memory_for_uploads)
     world_open(w, 1);
     create_shards(w, 0, "s", SHARDS, 1);
     run_ms(w, 1000);
-    w->group = w->nodes[0].node->map->streams[0].shards[0].group;
+    w->group = cluster_map_at(w->nodes[0].node->map, 0)->shards[0].group;
     set_retention(w, RETENTION_HOURS);
     for (unsigned i = 0; i < 3 * SHARDS; i++) {
         put_to_shard(w, i % SHARDS, 900 << 10);

@@ -319,7 +319,7 @@ SEEDED(streams_that_are_created_together_get_different_nodes)
     for (uint32_t node = 1; node <= 6; node++) {
         unsigned held = 0;
         for (unsigned i = 0; i < map->n_streams; i++) {
-            held += cluster_map_replica(&map->streams[i].shards[0], node) != NULL;
+            held += cluster_map_replica(&cluster_map_at(map, i)->shards[0], node) != NULL;
         }
         CHECK(held >= 5 && held <= 7);
     }

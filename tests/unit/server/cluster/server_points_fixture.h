@@ -71,7 +71,8 @@ static inline void check_point(const char *name, const struct keyring *ring)
     CHECK(backup_point_decode(&r, ring, &p) == NULL);
     struct cluster_map *map = controller_machine_map(p.machine);
     CHECK(map->keys == NULL);
-    for (const struct map_stream *s = map->streams; s < map->streams + map->n_streams; s++) {
+    for (unsigned at = 0; at < map->n_streams; at++) {
+        const struct map_stream *s = cluster_map_at(map, at);
         for (const struct map_shard *m = s->shards; m < s->shards + s->n_shards; m++) {
             const struct backup_entry *found = backup_table_find(&p.catalog.table, s->id, m->shard);
             struct backup_entry e = found != NULL ? *found : (struct backup_entry){0};

@@ -94,7 +94,8 @@ static inline bool all_have_replicas(struct world *w, uint32_t replicas)
 {
     for (unsigned node = 0; node < w->first; node++) {
         const struct cluster_map *map = w->nodes[node].node->map;
-        for (const struct map_stream *s = map->streams; s < map->streams + map->n_streams; s++) {
+        for (unsigned at = 0; at < map->n_streams; at++) {
+            const struct map_stream *s = cluster_map_at(map, at);
             if (s->replicas != replicas || replica_count_pending_shards(s) > 0) {
                 return false;
             }

@@ -13,7 +13,7 @@ static void grow_to(unsigned n)
 {
     set_partitions(0, n);
     for (unsigned i = 2; i < n; i++) {
-        rig.map->streams[0].partitions[i].added_version = rig.map->version;
+        cluster_map_at(rig.map, 0)->partitions[i].added_version = rig.map->version;
     }
 }
 
@@ -189,7 +189,7 @@ static void k7_a_start_needs_the_address_of_a_member_and_permission(void **state
     advance(4000);
     EXPECT(0, 1, consumer_request((struct test_member){"g", "x", NULL, 0}, "a"));
     grow_to(3);
-    struct map_partition *added = &rig.map->streams[0].partitions[2];
+    struct map_partition *added = &cluster_map_at(rig.map, 0)->partitions[2];
     const struct map_partition without_shards = *added;
     const struct map_shard shard = {.created_s = 5}, *shards = &shard;
     added->shards = &shards;

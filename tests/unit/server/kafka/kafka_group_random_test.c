@@ -321,7 +321,7 @@ static void the_uniform_assignor_moves_partitions_only_to_a_new_member(void **st
         unsigned moved = 0;
         for (int32_t i = 0; i < COUNT; i++) {
             const struct kafka_member *target =
-                kafka_consumer_partition(g, rig.map->streams->id, i)->target;
+                kafka_consumer_partition(g, cluster_map_at(rig.map, 0)->id, i)->target;
             moved += target != targets[i];
             targets[i] = target;
         }

@@ -14,6 +14,7 @@
 #include "server/kafka/groups/items.h"
 #include "server/kafka/groups/shares.h"
 #include "server/keys/keyring.h"
+#include "server/state/map/map_streams.h"
 #include "tests/unit/server/kafka/kafka_group_requests.h"
 
 enum { TOPICS = 3 };
@@ -47,20 +48,17 @@ static inline void publish_map(uint64_t version)
     struct cluster_map *map = cluster_map_new();
     map->version = version;
     map->level = rig.level;
-    map->streams = xcalloc(TOPICS, sizeof *map->streams);
     for (unsigned i = 0; i < TOPICS; i++) {
         if (rig.partitions[i] > 0) {
-            struct map_stream *s = &map->streams[map->n_streams++];
-            *s = (struct map_stream){.id = {(uint8_t)i, rig.incarnation},
-                                     .account = ACCOUNT,
-                                     .created_ms = rig.incarnation,
-                                     .n_partitions = rig.partitions[i],
-                                     .partitions =
-                                         xcalloc(rig.partitions[i], sizeof *s->partitions)};
-            snprintf(s->name, sizeof s->name, "%s", topic_names[i]);
+            struct map_stream s = {.id = {(uint8_t)i, rig.incarnation},
+                                   .account = ACCOUNT,
+                                   .created_ms = rig.incarnation,
+                                   .n_partitions = rig.partitions[i],
+                                   .partitions = xcalloc(rig.partitions[i], sizeof *s.partitions)};
+            snprintf(s.name, sizeof s.name, "%s", topic_names[i]);
+            cluster_map_add(map, &s);
         }
     }
-    cluster_map_finish(map);
     cluster_map_unref(rig.map);
     rig.table->map = rig.map = map;
 }

@@ -238,16 +238,14 @@ static void publish_numbered_topics(unsigned n)
 {
     struct cluster_map *map = cluster_map_new();
     map->version = rig.map->version + 1;
-    map->streams = xcalloc(n, sizeof *map->streams);
     for (unsigned i = 0; i < n; i++) {
-        struct map_stream *s = &map->streams[map->n_streams++];
-        *s = (struct map_stream){.id = {(uint8_t)i, (uint8_t)(i >> 8)},
-                                 .account = ACCOUNT,
-                                 .n_partitions = 1,
-                                 .partitions = xcalloc(1, sizeof *s->partitions)};
-        snprintf(s->name, sizeof s->name, "%04u%s", i, topic_names[2]);
+        struct map_stream s = {.id = {(uint8_t)i, (uint8_t)(i >> 8)},
+                               .account = ACCOUNT,
+                               .n_partitions = 1,
+                               .partitions = xcalloc(1, sizeof *s.partitions)};
+        snprintf(s.name, sizeof s.name, "%04u%s", i, topic_names[2]);
+        cluster_map_add(map, &s);
     }
-    cluster_map_finish(map);
     cluster_map_unref(rig.map);
     rig.table->map = rig.map = map;
 }

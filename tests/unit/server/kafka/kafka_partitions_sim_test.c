@@ -428,7 +428,7 @@ STORY(native_clients_cannot_manage_the_groups_applications)
     open_topic(w, 1);
     commit_offset(w, 0);
     Sluice__StreamDelete drop = SLUICE__STREAM_DELETE__INIT;
-    drop.name = xstrdup(w->nodes[0].node->map->streams[0].name);
+    drop.name = xstrdup(cluster_map_at(w->nodes[0].node->map, 0)->name);
     CHECK(internal_stream_is(drop.name, INTERNAL_KAFKA_GROUPS));
     CHECK(decode(ask(w, 0, FRAME_STREAM_DELETE, &drop)).code == SLUICE_E_NOT_FOUND);
     Sluice__StreamCreate create = SLUICE__STREAM_CREATE__INIT;

@@ -179,7 +179,7 @@ STORY(a_full_account_keeps_its_records_through_failovers)
         node_down(w, node, SIM_CRASH_KILL);
         for (unsigned i = 0; i < 600; i++) {
             run_ms(w, 20);
-            CHECK(w->nodes[(node + 1) % 3].node->map->has_excess);
+            CHECK(w->nodes[(node + 1) % 3].node->map->n_excess > 0);
         }
         CHECK(produce(kafka_dial(w, (node + 1) % 3), next)->error_code == FULL);
         node_up(w, node);

@@ -8,8 +8,8 @@ static const struct map_stream *find_stream(struct world *w, const char *prefix)
 {
     const struct cluster_map *map = w->nodes[any_node(w)].node->map;
     for (unsigned i = 0; i < map->n_streams; i++) {
-        if (strncmp(map->streams[i].name, prefix, strlen(prefix)) == 0) {
-            return &map->streams[i];
+        if (strncmp(cluster_map_at(map, i)->name, prefix, strlen(prefix)) == 0) {
+            return cluster_map_at(map, i);
         }
     }
     return NULL;
