@@ -499,8 +499,7 @@ void application_request(struct shard *s, struct request *r)
 
 void application_tick(struct lane *l)
 {
-    struct shard *s;
-    LIST_FOREACH(s, &l->shards, others)
+    FOREACH_INTERNAL_SHARD(s, l)
     {
         if (s->ready && s->phase == SHARD_RUNNING && s->state.opened && is_application(s)) {
             struct application *a = application_of(s);

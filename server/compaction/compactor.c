@@ -3,6 +3,7 @@
 
 #include "server/compaction/compactor_impl.h"
 #include "server/control/map_confirm.h"
+#include "server/shard/shard_walks.h"
 
 enum {
     STEP_PAUSE_MS = 1, /* lets the lane serve clients between the steps */
@@ -238,7 +239,7 @@ static void tick_compactor(struct compactor *c)
     bool is_long = c->pass != NULL && env_now_ms(c->lane->env) - c->pass_began_ms >= LONG_PASS_MS;
     if (is_long != c->has_long_pass) {
         c->has_long_pass = is_long;
-        lane_status_changed(c->lane);
+        shard_status_changed(v.shard);
     }
     compaction_retry_trims(c);
     c->lane->metrics.compactors_failing += c->code != 0;
@@ -250,7 +251,8 @@ static void tick_compactor(struct compactor *c)
 
 void compaction_tick(struct lane *l)
 {
-    for (struct shard *s = LIST_FIRST(&l->shards); s != NULL; s = LIST_NEXT(s, others)) {
+    FOREACH_INTERNAL_SHARD(s, l)
+    {
         if (shard_is_direct(s) && s->direct == DIRECT_COPY) {
             compactor_for(s);
         }

@@ -9,6 +9,7 @@
 #include "server/control/keys/keys.h"
 #include "server/control/metrics/metrics.h"
 #include "server/control/placement/node_history.h"
+#include "server/control/reconciler_agenda.h"
 #include "server/tiering/control/store_control.h"
 
 #include <stdio.h>
@@ -88,7 +89,7 @@ static void publish(struct env_task *t)
 static void machine_changed(struct controller *c)
 {
     c->map_dirty = true;
-    c->rec.stirred = true;
+    c->rec.stirred = c->rec.sizes_changed = true;
     if (c->closing) {
         return; /* nothing may be queued that could outlive c */
     }
@@ -410,6 +411,7 @@ static void on_tick(struct env_timer *t)
         health_tick(c);
     } else if (c->space != NULL) {
         health_close(c);
+        agenda_reset(c);
     }
     controller_pools_tick(c);
     calls_tick(c);
@@ -577,7 +579,15 @@ int controller_ask(struct controller *c, uint32_t node, uint8_t kind, const void
 
 void controller_replicas_changed(struct controller *c)
 {
-    c->own_changed = true;
+    c->own_changed = c->hints_dirty = true;
+}
+
+void controller_replica_changed(struct controller *c, uint64_t group)
+{
+    if (!c->closing) {
+        id_table_put(&c->unreported, group, c);
+        controller_leaders_review(c, group);
+    }
 }
 
 void controller_stopping(struct controller *c)

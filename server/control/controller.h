@@ -13,6 +13,7 @@
 
 #include "proto/frame.h"
 #include "proto/util/err.h"
+#include "proto/util/id_table.h"
 #include "raft/group.h"
 #include "server/access/caller.h"
 #include "server/control/peer_client.h"
@@ -66,9 +67,7 @@ struct controller_options {
     void (*map_changed)(void *arg, struct cluster_map *map);
     /* The leader has compared this node's files with the cluster's settings. May be NULL. */
     void (*config_checked)(void *arg, const Sluice__ConfigCheck *check);
-    /* What this node's replicas are doing, asked for before each report (E: fills at most max; returns the number). Gathers over all lanes: the node keeps a
-     * recent copy on lane 0. Their heats stay valid until the callback's caller returns to the loop. */
-    unsigned (*replicas)(void *arg, struct replica_status *out, unsigned max);
+    const struct id_table *replicas;         /* group -> struct replica_status, of all lanes */
     /* Orders for a group this node leads (from the controller's leader): on the group's lane; done on lane 0. */
     void (*order)(void *arg, uint64_t group, int kind, uint64_t raft_id, void (*done)(void *darg, int code), void *darg);
     int (*connect)(void *arg, struct env_conn *c, uint32_t node); /* as in peer_client.h */
@@ -118,13 +117,14 @@ struct replica_status {
     bool long_pass;        /* see compaction_has_long_pass() */
     uint64_t next_offset, log_time_ms; /* if closed */
     uint8_t kafka_producers; /* if closed: enum dedupe_kafka_status */
-    const struct replica_heat *heat; /* leader only, in the memory of the list that the status is in; NULL: nothing was written lately */
+    const struct replica_heat *heat; /* leader only; NULL: nothing was written lately */
     uint64_t released_bytes; /* of its records that only the object store has */
 };
 
-/* Gathering: the node calls controller_replicas_changed() when the role, term or leader of any of its replicas changed, so that
- * the report goes out within milliseconds instead of at the next tick. */
+/* Has a report sent within milliseconds, instead of at the next tick. */
 void controller_replicas_changed(struct controller *c);
+/* The group's entry in controller_options.replicas was added, replaced or removed. */
+void controller_replica_changed(struct controller *c, uint64_t group);
 /* The node is stopping: told in reports, so that no leadership comes here. */
 void controller_stopping(struct controller *c);
 /* The node has stopped serving: what it counted last is told, then done is called: once, within seconds. */

@@ -20,7 +20,7 @@ enum { LIST_MAX = 1000 };
 /* Gathered from reports: node id or 0. */
 uint32_t controller_shard_leader(const struct controller *c, uint64_t group)
 {
-    const struct replica_status *own = id_table_get(&c->own_index, group);
+    const struct replica_status *own = id_table_get(c->o.replicas, group);
     if (own != NULL && !own->lost && own->leader != 0) {
         return raft_id_node(own->leader);
     }
@@ -30,7 +30,7 @@ uint32_t controller_shard_leader(const struct controller *c, uint64_t group)
 
 static uint64_t shard_term(const struct controller *c, uint64_t group)
 {
-    const struct replica_status *own = id_table_get(&c->own_index, group);
+    const struct replica_status *own = id_table_get(c->o.replicas, group);
     const struct actual_group *a = actual_group(c, group);
     return own != NULL && !own->lost ? own->term : a != NULL ? a->term : 0;
 }

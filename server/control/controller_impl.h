@@ -137,6 +137,10 @@ struct reconciler {
     unsigned nodes_up;                            /* at the last pass */
     uint64_t scaling_ms;                          /* when the load of streams on demand is looked at next */
     bool scaling_due;                             /* in this pass */
+    uint64_t quotas_ms;                           /* when stored bytes are summed next */
+    bool sizes_changed;                           /* a report or a map came since they were */
+    uint64_t steps;                               /* notes, entries and orders ever attempted */
+    struct agenda *agenda;                        /* reconciler_agenda.c; may be NULL */
     struct id_table events;                       /* stream_events.h */
     struct planner_cluster *view;                         /* placement_view_of_pass(); may be NULL */
     struct move_state *moves;                     /* placement/reconciler_moves.c; may be NULL */
@@ -262,10 +266,8 @@ struct controller {
     TAILQ_HEAD(call_list, call) calls; /* users take turns; the calls of each keep their order */
     struct controller_pools *pools;
     /* reports: sending */
-    struct replica_status *own;
-    struct replica_heat *own_heats;  /* of those that are written to */
-    unsigned n_own, cap_own;
-    struct id_table own_index;       /* group -> struct replica_status in own */
+    struct id_table unreported;      /* the set of groups whose status may differ from `sent` */
+    uint32_t report_basis;           /* what decides how precisely statuses are reported */
     struct id_table sent;            /* group -> hash of what was told (as a pointer), never 0 */
     bool own_changed, report_complete, report_out, stopping;
     struct verdict *verdict;                          /* on the leader; health/node_verdicts.h */
@@ -274,14 +276,15 @@ struct controller {
     bool keys_told_closed;                            /* in the last report */
     uint64_t own_ms, report_ms;
     uint32_t reported_to;
-    unsigned report_from; /* the position in `own` at which the last full report ended */
     /* controller_leaders.c; each may be NULL */
     struct {
         struct leader_hints *received;  /* from the controller's leader */
         struct leader_hints *published; /* as the lanes have them */
     } leaders, out_of_sync;
-    uint64_t hints_map_version;
-    bool hints_dirty;
+    struct cluster_map *hints_map;   /* from which the hints were built; NULL: build all again */
+    struct id_table hints_changed;   /* the set of groups whose hints may have changed since then */
+    bool hints_dirty, hints_as_leader;
+    uint64_t hints_leading_since_ms;
     /* reports: received */
     struct actual_node actual_nodes[NODES_MAX];
     unsigned n_actual_nodes;
@@ -378,6 +381,8 @@ const char *controller_own_address(const struct controller *c);
 /* controller_leaders.c */
 /* Sends the lanes new leader hints if they have changed. */
 void controller_leaders_publish(struct controller *c);
+/* The leader of the group, or a replica that is out of sync, may have changed. */
+void controller_leaders_review(struct controller *c, uint64_t group);
 void controller_leaders_close(struct controller *c);
 /* On the controller's leader: lets the reply point to its hints. */
 void controller_leaders_fill(const struct controller *c, Sluice__ReportReply *reply);

@@ -12,6 +12,7 @@
 #include "server/control/health/node_verdicts.h"
 #include "server/control/placement/node_history.h"
 #include "server/control/placement/placement.h"
+#include "server/control/reconciler_agenda.h"
 #include "server/control/reconciler_orders.h"
 #include "server/control/streams/stream_events.h"
 #include "server/control/streams/streams.h"
@@ -30,50 +31,10 @@
 #include "server/state/accounts/quota_state.h"
 
 enum { HEAT_TOLD_PERMILLE = 300, HEAT_TOLD_MS = 4000 };
-enum { SENT_DELETED_MAX = 1024 };
 enum { REPLICAS_BYTES_MAX = FRAME_MESSAGE_MAX / 4 * 3, REPLICA_BYTES_MAX = 1024 };
 enum { REPORT_RUNNING = 0, REPORT_JOINING = 1, REPORT_LOST = 2 };
 
 /* ---- sending ---- */
-
-/* Copies the heats: those that the node told go with its next statuses. */
-static void keep_heats(struct controller *c)
-{
-    unsigned n = 0;
-    for (unsigned i = 0; i < c->n_own; i++) {
-        n += c->own[i].heat != NULL;
-    }
-    free(c->own_heats);
-    c->own_heats = n > 0 ? xcalloc(n, sizeof *c->own_heats) : NULL;
-    struct replica_heat *to = c->own_heats;
-    for (unsigned i = 0; i < c->n_own; i++) {
-        if (c->own[i].heat != NULL) {
-            *to = *c->own[i].heat;
-            c->own[i].heat = to++;
-        }
-    }
-}
-
-static void refresh_own(struct controller *c)
-{
-    for (;;) {
-        unsigned n = c->cap_own > 0 ? c->o.replicas(c->o.arg, c->own, c->cap_own) : 0;
-        if (c->cap_own > 0 && n < c->cap_own) {
-            c->n_own = n;
-            break;
-        }
-        c->cap_own = c->cap_own == 0 ? 64 : c->cap_own * 2;
-        c->own = xrealloc(c->own, c->cap_own * sizeof *c->own);
-    }
-    keep_heats(c);
-    c->hints_dirty = true;
-    id_table_deinit(&c->own_index);
-    for (unsigned i = 0; i < c->n_own; i++) {
-        if (c->own[i].group != 0) {
-            id_table_put(&c->own_index, c->own[i].group, &c->own[i]);
-        }
-    }
-}
 
 static bool worth_telling(const struct replica_status *r) { return r->role == GROUP_LEADER || r->lost || !r->joined || r->copying; }
 
@@ -228,52 +189,82 @@ const char *controller_own_address(const struct controller *c)
     return better ? c->settings->listen : c->listed;
 }
 
-/* Decides what to tell; remembers it as told (a failed report makes the next one complete). news: false if no replica can have changed, it is a mere sign of life. */
-static void build(struct controller *c, struct report *x, bool complete, bool news)
+/* Adds the group's replica if it differs from what was told, and remembers it as told. */
+static void add_if_changed(struct controller *c, struct report *x, uint64_t group)
 {
-    unsigned n_own = news ? c->n_own : 0;
-    char why[ERR_MAX];
-    c->keys_told_closed = !keys_open(c->o.keys, why);
-    size_t max = n_own + 1;
-    memset(x, 0, sizeof *x);
-    sluice__report__init(&x->message);
-    x->replicas = xcalloc(max, sizeof *x->replicas);
-    x->list = xcalloc(max, sizeof *x->list);
-    x->progress = xcalloc(max * (REPLICAS_MAX + 2), sizeof *x->progress);
-    x->progress_list = xcalloc(max * (REPLICAS_MAX + 2), sizeof *x->progress_list);
-    x->heats = xcalloc(max, sizeof *x->heats);
-    x->message.replicas = x->list;
+    const struct replica_status *r = id_table_get(c->o.replicas, group);
+    void *now = r != NULL && worth_telling(r) ? (void *)status_hash(c, r) : NULL;
+    if (group <= CONTROLLER_GROUP || now == id_table_get(&c->sent, group)) {
+        return; /* the controller's leader sees its own group itself */
+    }
+    if (r != NULL) { /* also one that was led here, and is not any more */
+        add_replica(x, r);
+    }
+    if (now != NULL) {
+        id_table_put(&c->sent, group, now);
+    } else {
+        id_table_take(&c->sent, group);
+    }
+}
+
+/* The groups that do not fit remain unreported. */
+static void add_replicas(struct controller *c, struct report *x)
+{
+    struct id_table groups = c->unreported;
+    c->unreported = (struct id_table){0};
+    bool may_overflow = groups.n > REPLICAS_BYTES_MAX / REPLICA_BYTES_MAX;
+    size_t measured = 0;
+    size_t first = may_overflow ? (size_t)controller_now(c) * 40503 : 0; /* so that no group always comes last */
+    for (size_t i = 0; i < groups.cap; i++) {
+        const struct id_slot *slot = &groups.slots[(first + i) % groups.cap];
+        if (may_overflow && measured < x->message.n_replicas) {
+            x->bytes += sluice__replica_report__get_packed_size(x->list[measured++]);
+        }
+        if (slot->value != NULL && x->bytes > REPLICAS_BYTES_MAX) {
+            id_table_reserve(&c->unreported, groups.n);
+            id_table_put(&c->unreported, slot->id, c);
+        } else if (slot->value != NULL) {
+            add_if_changed(c, x, slot->id);
+        }
+    }
+    id_table_deinit(&groups);
+}
+
+/* Reviews all replicas for a complete report, or if status_hash() now goes by other rules. */
+static void review_all_if_needed(struct controller *c, bool complete)
+{
+    uint32_t basis = (uint32_t)c->o.disk_full(c->o.arg) | (uint32_t)c->keys_told_closed << 1 | (uint32_t)(c->own_verdict.faults != 0) << 2 |
+                     (uint32_t)(c->map != NULL && quota_state_any(c->map->access)) << 3;
     if (complete) {
         id_table_deinit(&c->sent);
     }
-    size_t measured = n_own > REPLICAS_BYTES_MAX / REPLICA_BYTES_MAX ? 0 : n_own;
-    for (unsigned k = 0; k < n_own; k++) {
-        unsigned i = (c->report_from + k) % n_own;
-        if (measured < x->message.n_replicas) {
-            x->bytes += sluice__replica_report__get_packed_size(x->list[measured++]);
-        }
-        if (x->bytes > REPLICAS_BYTES_MAX) {
-            c->report_from = i;
-            break;
-        }
-        const struct replica_status *r = &c->own[i];
-        if (r->group <= CONTROLLER_GROUP) {
-            continue; /* the controller's leader sees its own group itself */
-        }
-        void *told = id_table_get(&c->sent, r->group);
-        if (!worth_telling(r)) {
-            if (told != NULL) { /* it was led here: tell that it is not any more */
-                add_replica(x, r);
-                id_table_take(&c->sent, r->group);
+    if (complete || basis != c->report_basis) {
+        id_table_reserve(&c->unreported, c->o.replicas->n);
+        for (size_t i = 0; i < c->o.replicas->cap; i++) {
+            if (c->o.replicas->slots[i].value != NULL) {
+                id_table_put(&c->unreported, c->o.replicas->slots[i].id, c);
             }
-            continue;
-        }
-        void *now = (void *)status_hash(c, r);
-        if (told != now) {
-            add_replica(x, r);
-            id_table_put(&c->sent, r->group, now);
         }
     }
+    c->report_basis = basis;
+}
+
+/* Decides what to tell; remembers it as told (a failed report makes the next one complete). */
+static void build(struct controller *c, struct report *x, bool complete)
+{
+    char why[ERR_MAX];
+    c->keys_told_closed = !keys_open(c->o.keys, why);
+    review_all_if_needed(c, complete);
+    size_t max = c->unreported.n + 1;
+    memset(x, 0, sizeof *x);
+    sluice__report__init(&x->message);
+    x->replicas = xmalloc(max * sizeof *x->replicas);
+    x->list = xmalloc(max * sizeof *x->list);
+    x->progress = xmalloc(max * (REPLICAS_MAX + 2) * sizeof *x->progress);
+    x->progress_list = xmalloc(max * (REPLICAS_MAX + 2) * sizeof *x->progress_list);
+    x->heats = xmalloc(max * sizeof *x->heats);
+    x->message.replicas = x->list;
+    add_replicas(c, x);
     const struct settings *s = c->settings;
     Sluice__Report *m = &x->message;
     m->node = c->self;
@@ -362,25 +353,20 @@ void reports_tick(struct controller *c)
         c->report_complete = true;
     }
     c->own_ms = now;
-    /* Only a complete report drops what was sent about deleted replicas. */
-    c->report_complete |= c->sent.n > 2 * (size_t)c->n_own + SENT_DELETED_MAX;
     bool news = c->own_changed || c->report_complete;
     if (!news && now - c->report_ms < REPORT_IDLE_MS) {
         return;
-    }
-    if (news) {
-        refresh_own(c);
     }
     if (leader == 0 || c->report_out || (leader == c->self && !controller_ready(c))) {
         return;
     }
     struct report x;
-    build(c, &x, c->report_complete, news);
+    build(c, &x, c->report_complete);
     if (x.message.n_replicas == 0 && !c->report_complete && !c->own_changed && now - c->report_ms < REPORT_IDLE_MS) {
         drop_report(&x);
         return;
     }
-    c->own_changed = x.bytes > REPLICAS_BYTES_MAX;
+    c->own_changed = c->unreported.n > 0;
     c->report_ms = now;
     c->report_complete = false;
     if (leader == c->self) {
@@ -419,6 +405,7 @@ static void forget_groups(struct controller *c)
         }
     }
     id_table_deinit(&c->actual);
+    agenda_reset(c);
     verdicts_forget(c);
 }
 
@@ -432,11 +419,12 @@ void reports_lead(struct controller *c)
     c->own_changed = true;
     uint64_t next = controller_now(c);
     c->rec.next_ms = c->rec.balance_ms = next;
-    c->rec.idle_ms = 0;
+    c->rec.idle_ms = c->rec.quotas_ms = 0;
+    c->rec.sizes_changed = true;
     c->rec.n_notes = 0;
     c->rec.balance_asked = false;
     placement_forget_plan(c);
-    stream_events_forget(&c->rec.events, NULL);
+    stream_events_forget(&c->rec.events);
     c->keys_after_ms = c->root_wait_ms = c->keys_closed_ms = 0;
     c->keys_closed_why = NULL;
 }
@@ -445,12 +433,10 @@ void reports_close(struct controller *c)
 {
     orders_drop_queued(c);
     forget_groups(c);
-    stream_events_forget(&c->rec.events, NULL);
+    stream_events_forget(&c->rec.events);
     placement_close(c);
-    free(c->own);
     controller_leaders_close(c);
-    free(c->own_heats);
-    id_table_deinit(&c->own_index);
+    id_table_deinit(&c->unreported);
     id_table_deinit(&c->sent);
 }
 
@@ -572,7 +558,7 @@ static void take_damage(struct actual_group *a, uint64_t raft_id, unsigned damag
 unsigned controller_damage(const struct controller *c, uint64_t group, uint32_t nodes[REPLICAS_MAX], unsigned *n)
 {
     const struct actual_group *a = controller_ready(c) ? actual_group(c, group) : NULL;
-    const struct replica_status *own = id_table_get(&c->own_index, group);
+    const struct replica_status *own = id_table_get(c->o.replicas, group);
     unsigned worst = a == NULL && own != NULL ? own->damage : 0;
     *n = 0;
     for (unsigned i = 0; a != NULL && i < ARRAY_LEN(a->damaged); i++) {
@@ -584,12 +570,20 @@ unsigned controller_damage(const struct controller *c, uint64_t group, uint32_t 
     return worst;
 }
 
+static void group_changed(struct controller *c, uint64_t group)
+{
+    agenda_add(c, group);
+    controller_leaders_review(c, group);
+    c->rec.sizes_changed = true;
+}
+
 static void take_replica(struct controller *c, uint32_t node, const Sluice__ReplicaReport *r)
 {
     if (raft_id_node(r->raft_id) != node || r->group <= CONTROLLER_GROUP || c->map == NULL || cluster_map_shard_by_group(c->map, r->group) == NULL) {
         return;
     }
     struct actual_group *a = group_make(c, r->group);
+    group_changed(c, r->group);
     take_damage(a, r->raft_id, r->damage);
     if (r->state == REPORT_LOST) {
         take_lost(a, r->raft_id);
@@ -669,7 +663,6 @@ int reports_take(struct controller *c, const Sluice__Report *m, bool *want_compl
     }
     config_receive_report(c, m);
     c->report_serial++;
-    c->hints_dirty = c->hints_dirty || m->n_replicas > 0 || m->complete;
     c->rec.stirred = c->rec.stirred || m->n_replicas > 0 || m->complete;
     for (size_t i = 0; i < m->n_replicas; i++) {
         take_replica(c, m->node, m->replicas[i]);
@@ -679,6 +672,7 @@ int reports_take(struct controller *c, const Sluice__Report *m, bool *want_compl
         for (size_t i = 0; i < c->actual.cap; i++) {
             struct actual_group *a = c->actual.slots[i].id != 0 ? c->actual.slots[i].value : NULL;
             if (a != NULL && a->leader == m->node && a->seen != c->report_serial) {
+                group_changed(c, a->group);
                 leader_change_begin(c, a);
                 a->leader = 0;
                 a->ready = false;

@@ -15,8 +15,8 @@
 #include "server/control/placement/anchors.h"
 #include "server/control/placement/placement.h"
 #include "server/control/placement/stream_replicas.h"
+#include "server/control/reconciler_agenda.h"
 #include "server/control/reconciler_orders.h"
-#include "server/control/streams/stream_events.h"
 #include "server/control/streams/streams.h"
 #include "server/tiering/control/store_control.h"
 #include "server/tiering/control/store_guard.h"
@@ -33,12 +33,12 @@
 
 enum { SCALING_MS = 1000, PASS_MS = 100, IDLE_PASS_MS = 1000, PROPOSALS_MAX = 64, CONTROLLER_CHANGE_PAUSE_MS = 1000, CAUGHT_UP_ENTRIES = 256,
        ORDER_TIMEOUT_MS = 60000 };
-/* A pass, and the map that follows its entries, take time for every shard. A large cluster
- * therefore has fewer passes, and each does more. */
+/* A pass that visits many shards is followed by a longer pause, and may propose more. */
 enum { SHARDS_PER_PASS_MS = 200, SHARDS_PER_PROPOSAL = 16 };
 
 void reconciler_note(struct controller *c, const char *format, ...)
 {
+    c->rec.steps++;
     if (c->rec.n_notes == NOTES_MAX) {
         return;
     }
@@ -61,6 +61,7 @@ static void proposed(void *arg, int code, const struct controller_result *r)
 bool reconciler_propose(struct controller *c, struct controller_entry *e)
 {
     char err[ERR_MAX], title[STREAM_TITLE_MAX];
+    c->rec.steps++;
     if (!shard_quota_admits(c->machine, e, err)) {
         reconciler_note(c, "%s waits: %.200s",
                         e->name[0] != '\0' ? stream_title(e->name, title) : "a split", err);
@@ -308,22 +309,22 @@ static void reconcile_stream(struct controller *c, const struct map_stream *s)
     }
 }
 
-/* Forgets groups that were deleted. */
-static void forget_deleted(struct controller *c, const struct cluster_map *map)
+static void step_stream(struct controller *c, const struct cluster_map *map, const struct map_stream *s)
 {
-    for (size_t i = 0; i < c->actual.cap;) {
-        struct actual_group *a = c->actual.slots[i].id != 0 ? c->actual.slots[i].value : NULL;
-        if (a != NULL && cluster_map_shard_by_group(map, a->group) == NULL) {
-            id_table_take(&c->actual, a->group);
-            free(a->heat);
-            free(a); /* an order on its way finds it gone */
-        } else {
-            i++;
-        }
+    reconcile_stream(c, s);
+    reconcile_reshards(c, s);
+    reconcile_scaling(c, s);
+    anchors_reconcile_leaders(c, map, s);
+    if (s->keying != 0 && s->status == STREAM_UPDATING) {
+        reconcile_stream_key(c, map, s);
     }
+    for (unsigned k = 0; k < s->n_shards && s->status != STREAM_DELETING; k++) {
+        reconcile_shard(c, &s->shards[k]);
+    }
+    reconcile_internal_stream(c, map, s);
 }
 
-/* A pass looks at every shard. When the last one found nothing to do and nothing came since, another is needed only for what time alone brings about. */
+/* When the last pass found nothing to do and nothing came since, another is needed only for what time alone brings about. */
 static bool idle(struct controller *c, uint64_t now)
 {
     unsigned up = 0;
@@ -350,10 +351,8 @@ void reconciler_tick(struct controller *c)
     if (idle(c, now)) {
         return;
     }
-    c->rec.next_ms =
-        now + max_u64(PASS_MS, controller_machine_shards(c->machine) / SHARDS_PER_PASS_MS);
     orders_drop_queued(c);
-    const struct cluster_map *map = cluster_map_ref(controller_fresh_map(c)); /* entries applied during the pass may publish another */
+    struct cluster_map *map = cluster_map_ref(controller_fresh_map(c)); /* entries applied during the pass may publish another */
     c->rec.n_notes = 0;
     struct group_peer peers[NODES_MAX * 2];
     unsigned n_peers = group_peers(c->group, peers, ARRAY_LEN(peers));
@@ -369,32 +368,14 @@ void reconciler_tick(struct controller *c)
     c->rec.scaling_due = now >= c->rec.scaling_ms;
     c->rec.scaling_ms = c->rec.scaling_due ? now + SCALING_MS : c->rec.scaling_ms;
     reconcile_moves(c, map);
-    unsigned unwell = 0;
-    for (unsigned i = 0; i < map->n_streams; i++) {
-        const struct map_stream *s = cluster_map_at(map, i);
-        reconcile_stream(c, s);
-        reconcile_reshards(c, s);
-        reconcile_scaling(c, s);
-        anchors_reconcile_leaders(c, map, s);
-        if (s->keying != 0 && s->status == STREAM_UPDATING) {
-            reconcile_stream_key(c, map, s);
-        }
-        for (unsigned k = 0; k < s->n_shards && s->status != STREAM_DELETING; k++) {
-            struct shard_look look;
-            reconcile_shard(c, &s->shards[k]);
-            controller_look(c, &s->shards[k], &look);
-            unwell += look.leader == 0 || look.degraded;
-        }
-    }
+    bool unwell = false;
+    c->rec.next_ms = now + max_u64(PASS_MS, agenda_run(c, map, step_stream, &unwell) / SHARDS_PER_PASS_MS);
     reconcile_replica_counts(c, map);
     reconcile_jobs(c, map);
-    reconcile_internal_streams(c, map);
     reconcile_storage_quotas(c, map);
     reconcile_balance(c, map);
     placement_end_pass(c);
-    forget_deleted(c, map);
-    stream_events_forget(&c->rec.events, map);
     bool busy = c->rec.n_notes + c->rec.orders + c->rec.proposals + unwell > 0 || c->rec.group_change;
     c->rec.idle_ms = busy ? 0 : now + IDLE_PASS_MS;
-    cluster_map_unref((struct cluster_map *)map);
+    cluster_map_unref(map);
 }

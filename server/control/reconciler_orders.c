@@ -77,7 +77,7 @@ static void finish_order(struct group_order *o, int code)
     if (a != NULL) {
         a->ordered = false;
         uint64_t pause_ms = code == SLUICE_E_OK ? ORDER_PAUSE_MS : ORDER_RETRY_MS;
-        a->order_after_ms = controller_now(c) + pause_ms + c->n_own / REPLICAS_PER_PAUSE_MS;
+        a->order_after_ms = controller_now(c) + pause_ms + c->o.replicas->n / REPLICAS_PER_PAUSE_MS;
     }
     free(o);
 }
@@ -170,6 +170,7 @@ void orders_drop_queued(struct controller *c)
 
 bool reconciler_order(struct controller *c, struct actual_group *a, int kind, uint64_t raft_id)
 {
+    c->rec.steps++;
     if (a->ordered || controller_now(c) < a->order_after_ms) {
         return false;
     }

@@ -9,7 +9,7 @@
 
 enum {
     STATUS_GATHER_MS = 5,
-    STATUS_GATHER_SHARDS = 64 /* one millisecond more for so many: a report tells of all of them, and while leaders move there is always one that changed */
+    STATUS_GATHER_SHARDS = 64 /* one millisecond more for so many that have changed */
 };
 
 uint64_t lane_part(const struct lane *l, uint64_t total)
@@ -151,12 +151,19 @@ void lane_node_address(const struct lane *l, uint32_t node, char buf[ADDRESS_TEX
     }
 }
 
-void lane_status_changed(struct lane *l)
+void lane_send_status_soon(struct lane *l)
 {
     if (l->serving && !l->status_armed && !l->closing) {
+        size_t n = l->walks.all_changed ? l->n_shards : l->walks.n_changed;
         l->status_armed = true;
-        env_timer_start_ms(&l->status_timer, STATUS_GATHER_MS + l->n_shards / STATUS_GATHER_SHARDS);
+        env_timer_start_ms(&l->status_timer, STATUS_GATHER_MS + n / STATUS_GATHER_SHARDS);
     }
+}
+
+void lane_status_changed(struct lane *l)
+{
+    l->walks.all_changed = true;
+    lane_send_status_soon(l);
 }
 
 const char *lane_get_zone(const struct lane *l)

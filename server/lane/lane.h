@@ -13,6 +13,7 @@
 #include "server/audit/audit.h"
 #include "server/audit/audit_limit.h"
 #include "server/lane/fetch_room.h"
+#include "server/lane/lane_walks.h"
 #include "server/lane/shared_batches.h"
 #include "server/lane/lane_metrics.h"
 #include "server/lane/meters.h"
@@ -46,8 +47,7 @@ enum {
     LANE_CLOCK_STEADY_MS = 10000,
     LANE_CONNECTIONS_MS = 1000,
     LANE_RETENTION_MS = 5000,
-    LANE_STATUS_MS = 1000,
-    LANE_STATUS_IDLE_MS = 5000     /* while nothing goes on */
+    LANE_STATUS_MS = 1000
 };
 
 struct lane {
@@ -69,6 +69,7 @@ struct lane {
     struct id_table by_group;      /* group -> struct shard */
     unsigned n_shards;
     LIST_HEAD(, shard) stirred;    /* those that the tick looks at: thousands of idle shards cost it nothing */
+    struct lane_walks walks;
     /* connections */
     struct env_listener listener;
     bool listening;
@@ -106,7 +107,7 @@ struct lane {
     size_t scratch_size;
     struct lane_metrics metrics;
     struct env_timer status_timer; /* gathers changes of a few ms into one report to lane 0 */
-    bool status_armed, status_settled; /* settled: the last report held nothing that changes by itself */
+    bool status_armed;
     bool removed;                  /* a peer has said that this node was removed; while others talk to it, that was an old story */
     struct stall_watch *watch;     /* server/node/lane_watch.c; NULL unless the lane serves */
     bool withdrawn;                /* the node is stalled, and leaves its work to others (stall.h) */
@@ -120,6 +121,8 @@ struct lane {
     struct journal *stopped_journal; /* while its background I/O finishes */
     uint64_t close_deadline_ms;
     struct lane_past *past;        /* replicas whose data was here and may not be created anew */
+    struct id_table newest_past;   /* group -> its entry of `past` with the highest Raft id */
+    bool has_lost;                 /* `past` has a lost replica */
     bool gaps;                     /* the journal has lost whole blocks: replicas may have been here that it does not know */
     uint64_t new_groups;           /* with gaps: groups from this id on were made after this node came back; 0: not known yet */
     struct log_limit limit_clock, limit_protocol, limit_refused, limit_tls, limit_rewound;
@@ -168,7 +171,9 @@ void lane_run(struct lane *l, void (*fn)(struct lane *l, void *arg), void *arg);
 struct lane *lane_for_group(struct lane *from, uint64_t group);
 /* Tells the routes of every lane that a replica is here, or is not any more. */
 void lane_announce(struct lane *l, uint64_t group, bool here, const uint8_t stream_id[16], uint32_t shard);
-/* Something that lane 0 reports to the controller changed. */
+/* Has the lane's own status and those that its replicas have queued sent to lane 0. */
+void lane_send_status_soon(struct lane *l);
+/* Something has changed that may affect the status of every replica. */
 void lane_status_changed(struct lane *l);
 /* It was removed from the cluster, by the lane's map: whatever certificate it has, it may ask to be added again, and nothing else. */
 bool lane_node_removed(const struct lane *l, uint32_t node);

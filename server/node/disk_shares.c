@@ -8,6 +8,7 @@
 
 enum {
     COUNT_MS = 500,
+    REPLICAS_PER_MS = 10, /* a node with many replicas counts less often */
     SHARED_DIVISOR = 8,
     OVERHEAD_DIVISOR = 8 /* an estimate of a journal's headers and padding, relative to records */
 };
@@ -32,9 +33,11 @@ static void refuse_puts(struct lane *l, void *arg)
     free(refused);
 }
 
+/* `replica` may be NULL. */
 static struct tenant find_holder(const struct node *n, const struct replica_status *replica)
 {
-    const struct map_shard *shard = cluster_map_shard_by_group(n->map, replica->group);
+    const struct map_shard *shard =
+        replica != NULL ? cluster_map_shard_by_group(n->map, replica->group) : NULL;
     return shard != NULL && !map_stream_has_items(shard->stream)
                ? tenant_of_creator(shard->stream->account, shard->stream->creator)
                : (struct tenant){0};
@@ -48,11 +51,12 @@ static void count_disk(const struct node *n, struct fair_pool *pool)
     for (unsigned lane = 0; lane < n->shared.n_lanes; lane++) {
         segments += n->journal_usage[lane].segments;
         available += n->journal_usage[lane].pool;
-        for (unsigned i = 0; i < n->n_replicas[lane]; i++) {
-            const struct tenant holder = find_holder(n, &n->replicas[lane][i]);
-            if (holder.user != NULL) { /* an empty stream also makes its creator a holder */
-                fair_pool_take(pool, &holder, max_u64(n->replicas[lane][i].local_bytes, 1));
-            }
+    }
+    for (size_t i = 0; i < n->replicas.cap; i++) {
+        const struct replica_status *replica = n->replicas.slots[i].value;
+        const struct tenant holder = find_holder(n, replica);
+        if (holder.user != NULL) { /* an empty stream also makes its creator a holder */
+            fair_pool_take(pool, &holder, max_u64(replica->local_bytes, 1));
         }
     }
     available += segments - min_u64(segments, pool->used + pool->used / OVERHEAD_DIVISOR);
@@ -71,7 +75,8 @@ void node_share_disk(struct node *n)
 {
     struct fair_pool *pool = &n->shared.lanes[0]->disk_bytes;
     const uint64_t now_ms = env_now_ms(n->shared.env);
-    if (n->phase != NODE_PHASE_RUNNING || n->map == NULL || now_ms - n->disk_shared_ms < COUNT_MS ||
+    if (n->phase != NODE_PHASE_RUNNING || n->map == NULL ||
+        now_ms - n->disk_shared_ms < max_u64(COUNT_MS, n->replicas.n / REPLICAS_PER_MS) ||
         !settings_auth(&n->shared.settings)) {
         return;
     }
@@ -82,15 +87,17 @@ void node_share_disk(struct node *n)
     if (!n->disk_is_scarce && !was_scarce) {
         return;
     }
-    for (unsigned lane = 0; lane < n->shared.n_lanes; lane++) {
-        struct refused_groups *refused =
-            xcalloc(1, sizeof *refused + n->n_replicas[lane] * sizeof *refused->groups);
-        for (unsigned i = 0; i < n->n_replicas[lane]; i++) {
-            const struct tenant holder = find_holder(n, &n->replicas[lane][i]);
-            if (n->disk_is_scarce && exceeds_share(pool, &holder)) {
-                refused->groups[refused->n++] = n->replicas[lane][i].group;
-            }
+    struct refused_groups *refused =
+        xcalloc(1, sizeof *refused + n->replicas.n * sizeof *refused->groups);
+    for (size_t i = 0; n->disk_is_scarce && i < n->replicas.cap; i++) {
+        const struct tenant holder = find_holder(n, n->replicas.slots[i].value);
+        if (holder.user != NULL && exceeds_share(pool, &holder)) {
+            refused->groups[refused->n++] = n->replicas.slots[i].id;
         }
-        lane_run(n->shared.lanes[lane], refuse_puts, refused);
     }
+    size_t size = sizeof *refused + refused->n * sizeof *refused->groups;
+    for (unsigned lane = 0; lane < n->shared.n_lanes; lane++) {
+        lane_run(n->shared.lanes[lane], refuse_puts, memcpy(xmalloc(size), refused, size));
+    }
+    free(refused);
 }

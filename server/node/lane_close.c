@@ -52,6 +52,12 @@ void lane_close_step(struct lane *l)
     lane_run(l->node->lanes[0], tell_drained, NULL);
 }
 
+static void shard_closed(struct lane *l, uint64_t group)
+{
+    (void)group;
+    lane_close_step(l);
+}
+
 static void drain_here(struct lane *l, void *arg)
 {
     (void)arg;
@@ -75,7 +81,7 @@ static void drain_here(struct lane *l, void *arg)
     front_close_lane(l);
     struct shard *s, *next;
     LIST_FOREACH_SAFE (s, &l->shards, others, next) {
-        shard_close(s, s->remove, lane_close_step);
+        shard_close(s, s->remove, shard_closed);
     }
     lane_close_step(l);
 }

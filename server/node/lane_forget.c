@@ -24,6 +24,9 @@ void lane_forget_deleted(struct lane *l)
         struct lane_past *p = *link;
         if (!p->lost && is_deleted(l->map, p->group)) {
             *link = p->next;
+            if (id_table_get(&l->newest_past, p->group) == p) {
+                id_table_take(&l->newest_past, p->group);
+            }
             free(p);
         } else {
             link = &p->next;

@@ -2,6 +2,7 @@
  *
  *   lane_make -> lane_start: journal recovered, groups ready -> lane_serve: recovered replicas run, connections are taken -> lane_map, again and again
  *   -> lane_stop: leaderships go -> lane_drain: shards and connections end -> lane_close: groups, barrier, journal */
+#include "server/node/lane_follow.h"
 #include "server/node/lane_lifecycle.h"
 
 #include <errno.h>
@@ -25,6 +26,7 @@
 #include "server/native/connection.h"
 #include "server/node/heap_trim.h"
 #include "server/node/lane_forget.h"
+#include "server/node/lane_status.h"
 #include "server/node/lane_watch.h"
 #include "server/node/node_config.h"
 #include "server/node/node_faults.h"
@@ -32,9 +34,7 @@
 #include "server/node/node_membership.h"
 #include "server/oidc/sign_on.h"
 #include "server/shard/shard.h"
-#include "server/shard/shard_transactions.h"
 #include "server/tiering/store/lane_store.h"
-#include "server/tiering/store/store_role.h"
 #include "server/work/work.h"
 
 enum { READ_WINDOW_BYTES = 4 << 20 };
@@ -81,6 +81,8 @@ void lane_free(struct lane *l)
     sluice_assert(l->subscriptions.n == 0);
     id_table_deinit(&l->subscriptions);
     id_table_deinit(&l->by_group);
+    id_table_deinit(&l->newest_past);
+    free(l->walks.changed);
     usage_counts_deinit(&l->usage);
     meters_deinit(&l->meters);
     fair_pool_deinit(&l->disk_bytes);
@@ -314,11 +316,7 @@ static void tick(struct env_timer *t)
         work_tick(l);
     }
     if (retention) {
-        struct shard *s;
-        LIST_FOREACH (s, &l->shards, others) {
-            shard_retention_step(s);
-            shard_transactions_check(s);
-        }
+        lane_sweep(l);
         lane_forget_deleted(l);
     }
     tier_tick(l, retention);
@@ -347,9 +345,8 @@ static void tick(struct env_timer *t)
             node_warn_of_unlisted_peers(lane_node(l));
         }
     }
-    uint64_t status_ms = LIST_EMPTY(&l->stirred) && l->status_settled ? LANE_STATUS_IDLE_MS : LANE_STATUS_MS;
-    if (l->ticks % (status_ms / LANE_TICK_MS) == 0) {
-        lane_status_changed(l);
+    if (l->ticks % (LANE_STATUS_MS / LANE_TICK_MS) == 0) {
+        lane_report_watched(l);
     }
     if (l->stopping && !l->closing) {
         lane_transfer_step(l);
@@ -517,9 +514,7 @@ static void map_here(struct lane *l, void *arg)
         cluster_map_unref(map);
         return;
     }
-    if (l->map != NULL) {
-        cluster_map_unref(l->map);
-    }
+    struct cluster_map *earlier = l->map;
     l->map = map;
     if (map->level >= FEATURE_LEVEL_AWS_RESOURCES) {
         journal_allow_packing(l->journal);
@@ -538,22 +533,12 @@ static void map_here(struct lane *l, void *arg)
             links_remove_peer(links, n->id); /* otherwise see unlink_removed_nodes() */
         }
     }
-    struct shard *s;
-    bool replaced = store_role_in_lane(l) == STORE_ROLE_REPLACED;
-    LIST_FOREACH (s, &l->shards, others) {
-        if (replaced && s->direct == DIRECT_NO) {
-            s->direct = DIRECT_UNKNOWN; /* see shard_direct_look() */
-        }
-        shard_push_map(s);
-    }
-    lane_reconcile(l);
-    LIST_FOREACH (s, &l->shards, others) {
-        shard_control_step(s);
-    }
+    lane_follow_map(l, earlier);
+    cluster_map_unref(earlier);
     if (l->kinesis != NULL) {
         kinesis_map(l->kinesis);
     }
-    lane_status_changed(l);
+    lane_send_status_soon(l);
 }
 
 void lane_map(struct lane *l, struct cluster_map *map)

@@ -85,8 +85,11 @@ void lane_open_recovered(struct lane *l);
 /* Records that another lane's journal shows this replica as ended, so that it is not recreated if
  * its group moves to this lane (F5). */
 void lane_take_past(struct lane *l, uint64_t group, uint64_t raft_id);
-void lane_reconcile(struct lane *l);
-void lane_send_status(struct lane *l);
+/* Opens the shard's replica if the map puts one on this lane. `late`: the node is already up. */
+void lane_open_if_wanted(struct lane *l, const struct map_shard *m, bool late);
+/* Returns true if the replica runs, and the lane's map has removed it. */
+bool lane_is_unwanted(const struct shard *s);
+void lane_remove_replica(struct shard *s);
 /* during shutdown: hands over the shards that this lane still leads */
 void lane_transfer_step(struct lane *l);
 

@@ -17,6 +17,7 @@
 #include "server/keys/secret.h"
 #include "server/lane/node_memory.h"
 #include "server/lane/traffic.h"
+#include "server/node/node_replicas.h"
 #include "server/shard/request.h"
 #include "server/node/node_config.h"
 #include "server/node/node_impl.h"
@@ -324,11 +325,8 @@ int node_open_task(struct node_shared *shared, const struct caller *caller, cons
 
 /* ---- what the lanes tell ---- */
 
-void node_lane_status(struct node *n, unsigned number, struct replica_status *status, unsigned n_status, unsigned not_caught_up, unsigned lost_copies, bool has_map)
+void node_lane_status(struct node *n, unsigned number, unsigned not_caught_up, unsigned lost_copies, bool has_map)
 {
-    free(n->replicas[number]);
-    n->replicas[number] = status;
-    n->n_replicas[number] = n_status;
     n->not_caught_up[number] = not_caught_up;
     if (lost_copies > n->lost_copies[number]) {
         log_error(&n->shared.log,
@@ -520,9 +518,9 @@ static void finish_stop(struct node *n)
             env_lane_join(n->shared.lanes[i]->env);
         }
         lane_free(n->shared.lanes[i]);
-        free(n->replicas[i]);
         free(n->last_counters[i]);
     }
+    node_replicas_free(n);
     if (n->formation != NULL) {
         formation_close(n->formation);
     }

@@ -12,6 +12,7 @@
 #include "server/node/node_config.h"
 #include "server/node/node_impl.h"
 #include "server/node/replica_orders.h"
+#include "server/shard/shard_walks.h"
 #include "sluice.pb-c.h"
 
 /* Connects lane 0 to another node. Until it has links, only formation has addresses. */
@@ -77,18 +78,6 @@ static void map_changed(void *arg, struct cluster_map *map)
     }
 }
 
-static unsigned replicas(void *arg, struct replica_status *out, unsigned max)
-{
-    struct node *n = arg;
-    unsigned count = 0;
-    for (unsigned i = 0; i < n->shared.n_lanes; i++) {
-        for (unsigned k = 0; k < n->n_replicas[i] && count < max; k++) {
-            out[count++] = n->replicas[i][k];
-        }
-    }
-    return count;
-}
-
 struct order {
     struct node *node;
     struct lane *lane;
@@ -110,7 +99,10 @@ static void order_done(void *arg, int status)
 {
     struct order *o = arg;
     o->code = status;
-    lane_status_changed(o->lane); /* the next order waits for the report that shows what this one did */
+    struct shard *s = shard_find(o->lane, o->group);
+    if (s != NULL) {
+        shard_status_changed(s); /* the next order waits for the report that shows what this one did */
+    }
     lane_run(o->node->shared.lanes[0], order_back, o);
 }
 
@@ -227,7 +219,7 @@ static void open_controller(struct node *n)
     struct controller_options o = {
         .node = &n->shared, .env = n->shared.env, .log = &n->shared.log, .groups = n->shared.lanes[0]->groups, .keys = n->keys, .audit = n->shared.audit, .administrator = n->administrator, .recovered = g, .join_incarnation = n->formed.join_incarnation,
         .controller_generation = n->formed.controller_generation, .arg = n,
-        .map_changed = map_changed, .replicas = replicas, .order = order, .connect = connect_peer,
+        .map_changed = map_changed, .replicas = &n->replicas, .order = order, .connect = connect_peer,
         .journal_usage = sum_journal_usage,
         .access = newest_access, .disk_full = disk_full, .flush_ms = flush_ms, .usage = usage,
         .chronicle = chronicle,

@@ -27,7 +27,7 @@
 #include "server/state/cluster_map.h"
 #include "storage/identity.h"
 
-enum { NODE_REPLICAS_MAX = 65536, NODE_PEERS_MAX = NODES_MAX * (ADDRESS_HOST_MAX + 16) };
+enum { NODE_PEERS_MAX = NODES_MAX * (ADDRESS_HOST_MAX + 16) };
 
 /* The phases of a node; each is entered once, in this order (a blank controller journal may lead from OPENING back to FORMING). */
 enum node_phase {
@@ -65,9 +65,7 @@ struct node {
     struct cluster_map *map;    /* newest that was handed to the lanes */
     struct access *access;      /* made from it; the lanes have it, too */
     struct administrator *administrator; /* of the setting: server/access/administrator.h; NULL: none was given */
-    /* What the lanes' replicas do: each lane sends its part when something changed and about once a second. */
-    struct replica_status *replicas[LANES_MAX];
-    unsigned n_replicas[LANES_MAX];
+    struct id_table replicas;   /* group -> struct replica_status (node_replicas.h) */
     unsigned not_caught_up[LANES_MAX]; /* replicas that have not caught up since the start, or join anew and do not vote yet; without later ones */
     struct links_clocks clocks;
     struct node_clock clock;
@@ -101,8 +99,8 @@ static inline struct node *lane_node(const struct lane *l) { return container_of
 /* ---- node.c ---- */
 /* "host:port" or "[v6]:port" with a numeric port (settings_check() saw to the form). */
 struct address node_split_address(const char *text);
-/* Lane 0 got a part from lane `number` (ownership of status moves). */
-void node_lane_status(struct node *n, unsigned number, struct replica_status *status, unsigned n_status, unsigned not_caught_up, unsigned lost_copies, bool has_map);
+/* Lane 0 got a part from lane `number`. */
+void node_lane_status(struct node *n, unsigned number, unsigned not_caught_up, unsigned lost_copies, bool has_map);
 /* disk_shares.c: decides whose puts a filling disk refuses. Call it after a lane has reported. */
 void node_share_disk(struct node *n);
 void node_lane_disk(struct node *n, unsigned lane, enum journal_trouble trouble); /* the same, of journal_trouble() */

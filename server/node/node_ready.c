@@ -15,13 +15,12 @@ enum { BLOCKED_MAX_MS = 60000, ISOLATED_MAX_MS = 5000 };
 static bool has_available_shard(const struct node *n)
 {
     const struct links *links = groups_links(n->shared.lanes[0]->groups);
-    for (unsigned lane = 0; lane < n->shared.n_lanes; lane++) {
-        for (unsigned i = 0; i < n->n_replicas[lane]; i++) {
-            uint32_t leader = raft_id_node(n->replicas[lane][i].leader);
-            if (n->replicas[lane][i].opened &&
-                (leader == n->shared.identity.node_id || links_peer_up(links, leader))) {
-                return true;
-            }
+    for (size_t i = 0; i < n->replicas.cap; i++) {
+        const struct replica_status *r = n->replicas.slots[i].value;
+        uint32_t leader = r != NULL ? raft_id_node(r->leader) : 0;
+        if (r != NULL && r->opened &&
+            (leader == n->shared.identity.node_id || links_peer_up(links, leader))) {
+            return true;
         }
     }
     return false;

@@ -9,6 +9,7 @@
 #include "raft/links_timing.h"
 #include "server/shard/heat.h"
 #include "server/shard/shard_transactions.h"
+#include "server/shard/shard_walks.h"
 
 struct shard *shard_find(struct lane *l, uint64_t group)
 {
@@ -121,7 +122,7 @@ static void sink_apply(void *arg, uint64_t index, uint64_t term, const void *dat
         shard_inherit_stop(s);
         s->opened_ms = env_now_ms(s->lane->env);
         lane_announce(s->lane, s->group_id, true, s->state.identity.stream_id, s->state.identity.shard);
-        lane_status_changed(s->lane);
+        shard_status_changed(s);
     }
     if (effects & SHARD_EFFECT_CLOSE) {
         s->lane->metrics.closed_total += s->ready;
@@ -129,7 +130,7 @@ static void sink_apply(void *arg, uint64_t index, uint64_t term, const void *dat
         shard_put_closed(s);
         shard_fetch_wake(s);
         shard_push_wake(s);
-        lane_status_changed(s->lane);
+        shard_status_changed(s);
         log_info(&s->lane->log, "shard closed", "group=%llu shard=%u end=%llu",
                  (unsigned long long)s->group_id, s->state.identity.shard,
                  (unsigned long long)s->state.next);
@@ -231,7 +232,7 @@ static void sink_role(void *arg)
         shard_push_wake(s);
     }
     shard_stir(s);
-    lane_status_changed(s->lane);
+    shard_status_changed(s);
     if (s->above != NULL) {
         s->above->role(s->above);
     }
@@ -256,7 +257,8 @@ static void finish_close(struct shard *s)
     sluice_assert(STAILQ_EMPTY(&s->queue) && LIST_EMPTY(&s->waiters) && LIST_EMPTY(&s->subscriptions) && s->places == NULL);
     sluice_assert(STAILQ_EMPTY(&s->items_in_flight));
     struct lane *l = s->lane;
-    void (*closed)(struct lane *) = s->closed;
+    void (*closed)(struct lane *, uint64_t) = s->closed;
+    uint64_t group = s->group_id;
     if (s->above != NULL) {
         s->above->closed(s->above);
     }
@@ -265,6 +267,7 @@ static void finish_close(struct shard *s)
     if (s->stirred) {
         LIST_REMOVE(s, others_stirred);
     }
+    shard_leave_walks(s);
     l->n_shards--;
     l->metrics.time_ahead -= s->time_ahead;
     count_fences(s, 0);
@@ -281,9 +284,9 @@ static void finish_close(struct shard *s)
     heat_free(s->heat);
     usage_counts_release(&s->usage);
     free(s);
-    lane_status_changed(l);
+    lane_send_status_soon(l);
     if (closed != NULL) {
-        closed(l);
+        closed(l, group);
     }
 }
 
@@ -329,7 +332,7 @@ static void group_closed(void *arg)
     finish_close(s);
 }
 
-void shard_close(struct shard *s, bool remove, void (*closed)(struct lane *l))
+void shard_close(struct shard *s, bool remove, void (*closed)(struct lane *l, uint64_t group))
 {
     if (s->phase != SHARD_RUNNING) {
         s->closed = closed != NULL ? closed : s->closed;
@@ -339,6 +342,8 @@ void shard_close(struct shard *s, bool remove, void (*closed)(struct lane *l))
     s->remove = remove;
     s->closed = closed;
     s->ready = false;
+    shard_set_standing(s, STANDING_READY);
+    shard_status_changed(s);
     int code = remove ? SLUICE_E_NOT_LEADER : SLUICE_E_SHUTTING_DOWN;
     shard_transactions_stop(s);
     shard_put_reject_queue(s, code);
@@ -489,7 +494,7 @@ static void check_caught_up(struct shard *s)
     }
     if (up) {
         s->caught_up = true;
-        lane_status_changed(s->lane);
+        shard_status_changed(s);
     }
 }
 
@@ -497,6 +502,7 @@ void shard_stir(struct shard *s)
 {
     if (!s->stirred && s->phase == SHARD_RUNNING) {
         s->stirred = true;
+        shard_watch(s);
         LIST_INSERT_HEAD(&s->lane->stirred, s, others_stirred);
         s->rate_from_ms = env_now_ms(s->lane->env);
     }

@@ -58,12 +58,13 @@ struct shard {
     LIST_ENTRY(shard) others;     /* of the lane, */
     LIST_ENTRY(shard) others_stirred; /* and of those that the tick looks at */
     bool stirred;
+    struct shard_walks walks;
     uint64_t group_id, raft_id;
     enum shard_phase phase;
     bool remove;                  /* its data goes with it */
     bool group_closed;
     unsigned pins;                /* reads whose bytes are still being sent */
-    void (*closed)(struct lane *l);
+    void (*closed)(struct lane *l, uint64_t group);
     struct group *group;          /* NULL until group_open() returned */
     struct batch_log *batches;
     struct shard_tier *tier;      /* tier.h; NULL until the cluster has an object store */
@@ -139,7 +140,7 @@ struct shard *shard_find(struct lane *l, uint64_t group);
 /* Adds it to the lane. 0, or a positive enum env_exit / -errno. */
 int shard_open(struct lane *l, const struct shard_open_options *o, struct shard **out);
 /* Waiters are answered; closed (may be NULL) runs after it was freed. */
-void shard_close(struct shard *s, bool remove, void (*closed)(struct lane *l));
+void shard_close(struct shard *s, bool remove, void (*closed)(struct lane *l, uint64_t group));
 /* Returns the offset at which readers of committed records stop. It never decreases. */
 static inline uint64_t shard_stable_offset(const struct shard *s)
 {

@@ -11,6 +11,7 @@
 #include "server/shard/shard_compacted.h"
 #include "server/shard/shard_freeze.h"
 #include "server/shard/shard_trim.h"
+#include "server/shard/shard_walks.h"
 #include "server/state/map/map_compaction.h"
 #include "server/state/map/map_migration.h"
 #include "server/state/map/map_partitions.h"
@@ -292,7 +293,7 @@ static void look_whether_expired(struct shard *s, const struct map_shard *m, uin
     expired = expired && shard_compacted_is_empty(s);
     if (expired != s->expired) {
         s->expired = expired;
-        lane_status_changed(s->lane);
+        shard_status_changed(s);
     }
 }
 
@@ -308,7 +309,7 @@ static void trim_expired(struct shard *s)
     uint64_t oversize_to = m != NULL ? shard_oversize_to(s, m) : 0;
     if (s->oversize != (oversize_to > 0)) {
         s->oversize = oversize_to > 0;
-        lane_status_changed(s->lane);
+        shard_status_changed(s);
     }
     const struct map_shard *earlier = oversize_to > 0 ? map_shard_earlier(m) : NULL;
     if (earlier != NULL && !earlier->superseded) {

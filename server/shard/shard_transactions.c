@@ -10,6 +10,7 @@
 
 #include "server/lane/intake.h"
 #include "server/shard/shard_freeze.h"
+#include "server/shard/shard_walks.h"
 #include "server/shard/transaction_steps.h"
 
 enum { CHECK_PERIOD_MS = 10000, RETRY_AFTER_MS = 20, LIMIT_RETRY_AFTER_MS = 500 };
@@ -131,7 +132,7 @@ void shard_transactions_apply(struct shard *s, const struct shard_entry *e)
         shard_push_wake(s);
         if (aborted > 0 && s->state.transactions != NULL &&
             s->state.transactions->n_ranges == TRANSACTIONS_RANGES_ROLL) {
-            lane_status_changed(s->lane);
+            shard_status_changed(s);
         }
     }
 }

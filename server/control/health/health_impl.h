@@ -10,7 +10,6 @@
  * controller's leader. The result points into the map, and is valid until the loop continues. */
 struct health_input *health_input_gather(struct controller *c, bool leads);
 void health_input_free(struct health_input *in);
-size_t health_count_shards(const struct cluster_map *map);
 
 /* health_space.c: fills in the `rebuild` of all nodes and zones, or sets `space_pending`. */
 void health_space_fill(struct controller *c, const struct cluster_map *map,

@@ -239,22 +239,13 @@ static void gather_groups(const struct controller *c, const struct cluster_map *
     for (unsigned i = 0; i < in->n_nodes; i++) {
         id_table_put(&x.nodes, in->nodes[i].id, &in->nodes[i]);
     }
-    struct health_group *groups = xcalloc(health_count_shards(map) + 1, sizeof *groups);
+    struct health_group *groups = xcalloc(map->n_shards + 1, sizeof *groups);
     in->groups = groups;
     gather_controller(&x, &groups[in->n_groups++]);
     /* A finding names its first shards, which should be of streams that the operator knows. */
     gather_streams(&x, map, false, groups);
     gather_streams(&x, map, true, groups);
     id_table_deinit(&x.nodes);
-}
-
-size_t health_count_shards(const struct cluster_map *map)
-{
-    size_t n = 0;
-    for (unsigned i = 0; i < map->n_streams; i++) {
-        n += cluster_map_at(map, i)->n_shards;
-    }
-    return n;
 }
 
 struct health_input *health_input_gather(struct controller *c, bool leads)

@@ -11,6 +11,7 @@
 enum {
     SMALL_CLUSTER_WORK = 4000, /* shards times nodes */
     ROUND_PAUSE_MS = 30000,
+    PAUSE_MS_PER_SHARD = 2,
     SIZE_CHECK_MS = 1000,
     LOSSES_MAX = 2 * NODES_MAX
 };
@@ -37,7 +38,7 @@ struct health_space {
 
 static bool is_small(const struct cluster_map *map)
 {
-    return health_count_shards(map) * map->n_nodes <= SMALL_CLUSTER_WORK;
+    return map->n_shards * map->n_nodes <= SMALL_CLUSTER_WORK;
 }
 
 /* Returns the position of a loss, or n_losses if the round does not have it. */
@@ -140,7 +141,7 @@ void health_tick(struct controller *c)
     if (s->running.planner != NULL) {
         if (advance_round(&s->running)) {
             s->latest = s->running;
-            s->next_ms = now + ROUND_PAUSE_MS;
+            s->next_ms = now + max_u64(ROUND_PAUSE_MS, c->map->n_shards * PAUSE_MS_PER_SHARD);
         }
     } else if (now >= s->next_ms && c->map != NULL) {
         s->next_ms = now + SIZE_CHECK_MS;

@@ -8,7 +8,8 @@
 #include "server/state/map/map_compaction.h"
 
 enum {
-    SIZES_WAIT_MS = 10000, /* for which a new leader waits for the shards' reports */
+    SIZES_WAIT_MS = 10000,  /* for which a new leader waits for the shards' reports */
+    SHARDS_PER_SUM_MS = 10, /* a large cluster is summed less often than every second */
     METRIC_SUBJECTS_MAX = 500
 };
 
@@ -127,19 +128,23 @@ static enum storage_excess find_excess(const struct quota_table *t, const struct
 
 void reconcile_storage_quotas(struct controller *c, const struct cluster_map *map)
 {
-    if (!c->rec.scaling_due || (map->n_excess == 0 && !quota_state_any(map->access))) {
+    if (!c->rec.scaling_due || !c->rec.sizes_changed || controller_now(c) < c->rec.quotas_ms ||
+        (map->n_excess == 0 && !quota_state_any(map->access))) {
         return;
     }
     struct quota_table t = quotas_measure(c, map, NULL);
     bool provisional = !t.complete && controller_now(c) - c->leading_since_ms < SIZES_WAIT_MS;
+    c->rec.sizes_changed = provisional;
+    c->rec.quotas_ms = controller_now(c) + map->n_shards / SHARDS_PER_SUM_MS;
     for (unsigned at = 0; at < map->n_streams; at++) {
         const struct map_stream *s = cluster_map_at(map, at);
         enum storage_excess excess = find_excess(&t, map, s, provisional);
         if (excess != s->excess) {
             struct controller_entry e = {.kind = CONTROLLER_STREAM_EXCESS, .excess = excess};
             memcpy(e.stream_id, s->id, sizeof e.stream_id);
+            c->rec.sizes_changed = true;
             if (!reconciler_propose(c, &e)) {
-                c->rec.scaling_ms = 0; /* the next pass continues */
+                c->rec.scaling_ms = c->rec.quotas_ms = 0; /* the next pass continues */
                 break;
             }
         }

@@ -60,6 +60,7 @@ void reconciler_create_internal(struct controller *c, const char *account, const
     env_random(c->o.env, e->stream_id, sizeof e->stream_id);
     snprintf(e->account, sizeof e->account, "%s", account);
     snprintf(e->name, sizeof e->name, "%.*s", NAME_MAX_LEN, name);
+    c->rec.steps++; /* it stays on the agenda even if no node is fit now */
     if (controller_place_shards(c, replicas, e)) {
         reconciler_propose(c, e);
         free(e->placement);
@@ -121,22 +122,20 @@ static bool has_lost_owner(const struct cluster_map *map, const struct map_strea
            (owner->status == STREAM_DELETING && kind->backup != INTERNAL_BACKUP_WITH_OWNER);
 }
 
-void reconcile_internal_streams(struct controller *c, const struct cluster_map *map)
+void reconcile_internal_stream(struct controller *c, const struct cluster_map *map,
+                               const struct map_stream *s)
 {
-    for (unsigned i = 0; i < map->n_streams; i++) {
-        const struct map_stream *s = cluster_map_at(map, i);
-        const struct internal_kind *kind = internal_stream_find(s->name, NULL);
-        if (kind == NULL) {
-            if (map_stream_compacts(map, s) && s->status != STREAM_DELETING &&
-                s->n_partitions > 0 && map_stream_copy(map, s) == NULL) {
-                create_copy(c, s);
-            }
-        } else if (has_lost_owner(map, s, kind)) {
-            reconciler_delete_internal(c, s);
-        } else if (kind->type == INTERNAL_LOG_EVENTS) {
-            reconcile_log_index(c, s);
-        } else {
-            follow_key(c, map, s);
+    const struct internal_kind *kind = internal_stream_find(s->name, NULL);
+    if (kind == NULL) {
+        if (map_stream_compacts(map, s) && s->status != STREAM_DELETING && s->n_partitions > 0 &&
+            map_stream_copy(map, s) == NULL) {
+            create_copy(c, s);
         }
+    } else if (has_lost_owner(map, s, kind)) {
+        reconciler_delete_internal(c, s);
+    } else if (kind->type == INTERNAL_LOG_EVENTS) {
+        reconcile_log_index(c, s);
+    } else {
+        follow_key(c, map, s);
     }
 }

@@ -22,7 +22,6 @@ struct stream_events *stream_events_get_or_create(struct id_table *all, const st
     struct stream_events *x = stream_events(all, s);
     if (x == NULL) {
         x = xcalloc(1, sizeof *x);
-        memcpy(x->stream, s->id, sizeof x->stream);
         id_table_put(all, slot_of(s->id), x);
     }
     return x;
@@ -97,21 +96,24 @@ void stream_event_record(struct id_table *all, const struct log *log, const stru
     log_event(log, s, event);
 }
 
-void stream_events_forget(struct id_table *all, const struct cluster_map *map)
+static void free_events(struct stream_events *x)
 {
-    for (size_t i = 0; i < all->cap;) {
-        struct stream_events *x = all->slots[i].id != 0 ? all->slots[i].value : NULL;
-        if (x != NULL && (map == NULL || cluster_map_stream_by_id(map, x->stream) == NULL)) {
-            /* removal may move another entry into this slot */
-            id_table_take(all, all->slots[i].id);
-            free(x->move.boundaries);
-            free(x->last);
-            free(x);
-        } else {
-            i++;
-        }
+    if (x != NULL) {
+        free(x->move.boundaries);
+        free(x->last);
+        free(x);
     }
-    if (all->n == 0) {
-        id_table_deinit(all);
+}
+
+void stream_events_forget_stream(struct id_table *all, const struct map_stream *s)
+{
+    free_events(id_table_take(all, slot_of(s->id)));
+}
+
+void stream_events_forget(struct id_table *all)
+{
+    for (size_t i = 0; i < all->cap; i++) {
+        free_events(all->slots[i].value);
     }
+    id_table_deinit(all);
 }

@@ -35,7 +35,6 @@ struct stream_event {
 };
 
 struct stream_events {
-    uint8_t stream[16];
     uint64_t capacity; /* last planned capacity in bytes per second; 0 if there is no plan yet */
     uint64_t decided[SCALING_REASON_LAST + 1]; /* number of splits and merges, by reason */
     struct stream_event *last;                 /* the n most recent events, oldest first */
@@ -55,7 +54,8 @@ struct stream_events *stream_events_get_or_create(struct id_table *all, const st
  * at most STREAM_EVENTS_KEPT hot keys per stream. */
 void stream_event_record(struct id_table *all, const struct log *log, const struct map_stream *s,
                          const struct stream_event *event);
-/* Frees the events of streams that are not in `map`, or of all streams if `map` is NULL. */
-void stream_events_forget(struct id_table *all, const struct cluster_map *map);
+void stream_events_forget_stream(struct id_table *all, const struct map_stream *s);
+/* Frees the events of all streams. */
+void stream_events_forget(struct id_table *all);
 
 #endif

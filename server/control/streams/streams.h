@@ -110,8 +110,9 @@ void reconcile_partitions(struct controller *c, const struct map_stream *s);
 
 /* ---- internal streams ---- */
 
-/* Creates those that belong to other streams, deletes them afterwards, and updates keys. */
-void reconcile_internal_streams(struct controller *c, const struct cluster_map *map);
+/* Creates the stream's internal streams. An internal one follows its owner's key and deletion. */
+void reconcile_internal_stream(struct controller *c, const struct cluster_map *map,
+                               const struct map_stream *s);
 /* Proposes `e`, after adding the name, and the replicas and the key that the stream's kind has. */
 void reconciler_create_internal(struct controller *c, const char *account, const char *name,
                                 struct controller_entry *e);

@@ -343,7 +343,8 @@ static struct kafka_coordinator *open_coordinator(struct shard *s)
 
 void kafka_coordinators_resume(struct lane *l)
 {
-    for (struct shard *s = LIST_FIRST(&l->shards); s != NULL; s = LIST_NEXT(s, others)) {
+    FOREACH_INTERNAL_SHARD(s, l)
+    {
         struct kafka_coordinator *c = open_coordinator(s);
         if (c != NULL && c->kind == &kafka_transaction_coordinator_kind && !is_loaded(c)) {
             start_batch(c);
@@ -353,7 +354,8 @@ void kafka_coordinators_resume(struct lane *l)
 
 void kafka_coordinators_tick(struct lane *l)
 {
-    for (struct shard *s = LIST_FIRST(&l->shards); s != NULL; s = LIST_NEXT(s, others)) {
+    FOREACH_INTERNAL_SHARD(s, l)
+    {
         struct kafka_coordinator *c = open_coordinator(s);
         if (c == NULL) {
             continue;

@@ -61,6 +61,11 @@ void scaling_meter_sample(struct scaling_meter *m, const struct scaling_input *i
     }
 }
 
+bool scaling_meter_is_idle(const struct scaling_meter *m)
+{
+    return m->bytes + m->records + m->minutes[0].kib_per_s + m->minutes[0].records_per_s == 0;
+}
+
 bool scaling_meter_find_peak(const struct scaling_meter *m, const struct scaling_input *in,
                              struct scaling_peak *out)
 {

@@ -23,5 +23,7 @@ void scaling_meter_sample(struct scaling_meter *m, const struct scaling_input *i
  * Returns true if it should be recorded, because it is 10 % above today's peak. */
 bool scaling_meter_find_peak(const struct scaling_meter *m, const struct scaling_input *in,
                              struct scaling_peak *out);
+/* Returns true if the last minute had no load, so that gaps between samples change no peak. */
+bool scaling_meter_is_idle(const struct scaling_meter *m);
 
 #endif

@@ -12,7 +12,6 @@
 
 #include "proto/base.h"
 #include "server/control/streams/stream_events.h"
-#include "server/state/map/map_streams.h"
 
 static struct {
     unsigned lines;
@@ -67,7 +66,7 @@ static void the_last_events_are_kept(void **state)
         .kind = STREAM_EVENT_REPLICA, .shard = 3, .from = 1, .to = 4, .reason = PLANNER_ZONES};
     stream_event_record(&all, &to, &s, &move);
     assert_non_null(strstr(written.last, "stream=orders shard=3 from=1 to=4 reason=zones"));
-    stream_events_forget(&all, NULL);
+    stream_events_forget(&all);
     assert_null(stream_events(&all, &s));
 }
 
@@ -98,7 +97,7 @@ static void hot_key_events_are_rate_limited(void **state)
         }
     }
     assert_in_range(written.lines, 3 + STREAM_EVENTS_KEPT, 3 + 2 * STREAM_EVENTS_KEPT);
-    stream_events_forget(&all, NULL);
+    stream_events_forget(&all);
 }
 
 static void streams_that_are_gone_are_forgotten(void **state)
@@ -106,7 +105,6 @@ static void streams_that_are_gone_are_forgotten(void **state)
     (void)state;
     enum { STREAMS = 40 };
     struct id_table all = {0};
-    struct cluster_map *map = cluster_map_new();
     struct map_stream kept[STREAMS / 2] = {0}, deleted[STREAMS / 2] = {0};
     for (unsigned i = 0; i < STREAMS; i++) {
         struct map_stream *s = i % 2 == 0 ? &kept[i / 2] : &deleted[i / 2];
@@ -114,19 +112,17 @@ static void streams_that_are_gone_are_forgotten(void **state)
         s->id[0] = (uint8_t)(i + 1);
         s->id[3] = (uint8_t)(i * 37);
         stream_events_get_or_create(&all, s)->capacity = i;
-        if (i % 2 == 0) {
-            cluster_map_add(map, s);
-        }
     }
-    stream_events_forget(&all, map);
+    for (unsigned i = 0; i < STREAMS / 2; i++) {
+        stream_events_forget_stream(&all, &deleted[i]);
+    }
     assert_int_equal(all.n, STREAMS / 2);
     for (unsigned i = 0; i < STREAMS / 2; i++) {
         assert_int_equal(stream_events(&all, &kept[i])->capacity, 2 * i);
         assert_null(stream_events(&all, &deleted[i]));
     }
-    stream_events_forget(&all, NULL);
+    stream_events_forget(&all);
     assert_int_equal(all.cap, 0);
-    cluster_map_unref(map);
 }
 
 int main(void)
