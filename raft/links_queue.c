@@ -15,23 +15,25 @@ static size_t size_of(const struct link_send *s)
     return link_record_size(&s->message) + s->message.payload_len;
 }
 
-static bool is_standing(const struct links_peer *p)
+/* Copies of replicas keep the link full for as long as they last, however short its queue is. */
+static bool is_congested(const struct links_peer *p)
 {
     const struct link_send *oldest = STAILQ_FIRST(&p->bulk);
-    return oldest != NULL && env_now_ms(p->links->o.env) - oldest->queued_ms >= STANDING_MS;
+    return p->bulk_bytes[LINK_CLASS_BACKLOG] + p->bulk_bytes[LINK_CLASS_SEED] > 0 ||
+           (oldest != NULL && env_now_ms(p->links->o.env) - oldest->queued_ms >= STANDING_MS);
 }
 
 size_t links_queue_frame_limit(const struct links_peer *p)
 {
-    size_t limit = !p->quick && is_standing(p) ? SLOW_FRAME_BYTES : LINKS_FRAME_BYTES;
+    size_t limit = !p->quick && is_congested(p) ? SLOW_FRAME_BYTES : LINKS_FRAME_BYTES;
     return env_conn_unsent(&p->conn->conn) < limit ? limit : 0;
 }
 
 static bool may_overtake(const struct links_peer *p, uint64_t group, uint64_t bytes)
 {
     unsigned k = links_counter(group);
-    return is_standing(p) && bytes <= EXPRESS_PAYLOAD_MAX && p->express_bytes < EXPRESS_BYTES_MAX &&
-           p->counts[k] == p->express_counts[k];
+    return is_congested(p) && bytes <= EXPRESS_PAYLOAD_MAX &&
+           p->express_bytes < EXPRESS_BYTES_MAX && p->counts[k] == p->express_counts[k];
 }
 
 bool links_may_overtake(const struct links *l, uint32_t node, uint64_t group, uint64_t bytes)
