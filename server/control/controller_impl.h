@@ -123,11 +123,16 @@ struct actual_group {
     /* work in progress */
     bool ordered;               /* an order is on its way */
     uint64_t order_after_ms;    /* none before this time: reports need to show what the last one did */
+    struct {                    /* the last order, if it succeeded and no report shows it yet */
+        uint64_t raft_id;       /* 0: none */
+        int kind;
+    } awaited;
     uint64_t released_bytes;    /* of the records that only the object store has */
 };
 
 struct reconciler {
-    unsigned proposals, orders, transfers;        /* in flight */
+    unsigned proposals, orders;                   /* in flight */
+    uint8_t orders_to[NODES_MAX][2];              /* changes and transfers, by index in actual_nodes */
     struct order_queues *queued;                  /* reconciler_orders.c; may be NULL */
     bool group_change;                            /* of the controller group itself */
     uint64_t group_change_after_ms, next_ms, balance_ms;

@@ -67,8 +67,9 @@ bool reconciler_propose(struct controller *c, struct controller_entry *e)
                         e->name[0] != '\0' ? stream_title(e->name, title) : "a split", err);
         return false;
     }
+    uint64_t of_nodes = PROPOSALS_MAX * (max_u64(c->map->n_nodes, 3) - 2); /* each adds its own moves */
     uint64_t limit =
-        max_u64(PROPOSALS_MAX, controller_machine_shards(c->machine) / SHARDS_PER_PROPOSAL);
+        max_u64(of_nodes, controller_machine_shards(c->machine) / SHARDS_PER_PROPOSAL);
     if (c->rec.proposals >= limit || !state_shares_admit_step(c, e, limit) ||
         controller_propose(c, e, proposed, c) != 0) {
         return false;
@@ -367,13 +368,12 @@ void reconciler_tick(struct controller *c)
     }
     c->rec.scaling_due = now >= c->rec.scaling_ms;
     c->rec.scaling_ms = c->rec.scaling_due ? now + SCALING_MS : c->rec.scaling_ms;
-    reconcile_moves(c, map);
+    reconcile_moves(c);
     bool unwell = false;
     c->rec.next_ms = now + max_u64(PASS_MS, agenda_run(c, map, step_stream, &unwell) / SHARDS_PER_PASS_MS);
     reconcile_replica_counts(c, map);
     reconcile_jobs(c, map);
     reconcile_storage_quotas(c, map);
-    reconcile_balance(c, map);
     placement_end_pass(c);
     bool busy = c->rec.n_notes + c->rec.orders + c->rec.proposals + unwell > 0 || c->rec.group_change;
     c->rec.idle_ms = busy ? 0 : now + IDLE_PASS_MS;

@@ -7,12 +7,10 @@
 #include "server/control/controller_impl.h"
 
 enum {
-    ORDERS_MIN = 16, /* the limit on orders in flight grows with the shards */
-    ORDERS_MAX = 96,
-    SHARDS_PER_ORDER = 512,
-    SHARDS_PER_QUEUED_ORDER = 16,
-    TRANSFERS_MAX = 8,
-    ORDER_PAUSE_MS = 400,       /* until reports show the outcome; otherwise it is repeated */
+    ORDERS_MAX = 96, /* in flight to all nodes */
+    NODE_CHANGES_MAX = 16,
+    NODE_TRANSFERS_MAX = 4,     /* a transfer delays its shard's puts */
+    ORDER_PAUSE_MS = 400,       /* at most, for a report of the outcome; then it is repeated */
     REPLICAS_PER_PAUSE_MS = 64, /* a lane with many replicas reports later (lane.c) */
     ORDER_RETRY_MS = 2000
 };
@@ -23,6 +21,7 @@ struct group_order {
     struct controller *c;
     uint64_t group, raft_id;
     int kind;
+    unsigned node; /* the leader's index in actual_nodes */
     /* A queued order is void if one of these has changed. */
     uint64_t term;
     uint32_t generation;
@@ -34,7 +33,7 @@ struct order_queue {
 };
 
 struct order_queues {
-    struct order_queue changes, transfers;
+    struct order_queue of_node[NODES_MAX][2]; /* indexed like reconciler.orders_to */
 };
 
 static bool is_transfer(const struct group_order *o)
@@ -42,21 +41,16 @@ static bool is_transfer(const struct group_order *o)
     return o->kind == SLUICE__REPLICA_ORDER__KIND__TRANSFER;
 }
 
-static uint64_t order_limit(const struct controller *c)
-{
-    uint64_t share = controller_machine_shards(c->machine) / SHARDS_PER_ORDER;
-    return min_u64(max_u64(share, ORDERS_MIN), ORDERS_MAX);
-}
-
 bool orders_admit_urgent(const struct controller *c)
 {
-    return c->rec.orders < 2 * order_limit(c) - ORDERS_MIN;
+    return c->rec.orders < 2 * ORDERS_MAX - NODE_CHANGES_MAX;
 }
 
 static bool may_send(const struct group_order *o)
 {
     const struct reconciler *rec = &o->c->rec;
-    return rec->orders < order_limit(o->c) && (!is_transfer(o) || rec->transfers < TRANSFERS_MAX);
+    unsigned limit = is_transfer(o) ? NODE_TRANSFERS_MAX : NODE_CHANGES_MAX;
+    return rec->orders < ORDERS_MAX && rec->orders_to[o->node][is_transfer(o)] < limit;
 }
 
 static uint32_t get_generation(const struct controller *c, uint64_t group)
@@ -67,17 +61,48 @@ static uint32_t get_generation(const struct controller *c, uint64_t group)
 
 /* ---- sending ---- */
 
+static bool shows_outcome(const struct actual_group *a)
+{
+    const struct group_peer *peer = NULL;
+    for (unsigned i = 0; i < a->n_peers; i++) {
+        peer = a->peers[i].raft_id == a->awaited.raft_id ? &a->peers[i] : peer;
+    }
+    switch (a->awaited.kind) {
+    case SLUICE__REPLICA_ORDER__KIND__ADD_SPARE:
+        return peer != NULL;
+    case SLUICE__REPLICA_ORDER__KIND__ASSIGN_STANDBY:
+        return peer != NULL && peer->standby;
+    case SLUICE__REPLICA_ORDER__KIND__ASSIGN_VOTER:
+        return peer != NULL && peer->voter;
+    case SLUICE__REPLICA_ORDER__KIND__REMOVE:
+        return peer == NULL;
+    default:
+        return false;
+    }
+}
+
+void orders_observe_report(struct controller *c, struct actual_group *a)
+{
+    if (a->awaited.raft_id != 0 && group_led(c, a) && !a->changing && shows_outcome(a)) {
+        a->awaited.raft_id = 0;
+        a->order_after_ms = 0;
+    }
+}
+
 static void finish_order(struct group_order *o, int code)
 {
     struct controller *c = o->c;
     c->rec.orders--;
     c->rec.stirred = true;
-    c->rec.transfers -= is_transfer(o);
+    c->rec.orders_to[o->node][is_transfer(o)]--;
     struct actual_group *a = actual_group(c, o->group);
     if (a != NULL) {
         a->ordered = false;
         uint64_t pause_ms = code == SLUICE_E_OK ? ORDER_PAUSE_MS : ORDER_RETRY_MS;
         a->order_after_ms = controller_now(c) + pause_ms + c->o.replicas->n / REPLICAS_PER_PAUSE_MS;
+        a->awaited.raft_id = code == SLUICE_E_OK ? o->raft_id : 0;
+        a->awaited.kind = o->kind;
+        orders_observe_report(c, a);
     }
     free(o);
 }
@@ -87,10 +112,13 @@ static void send_queued(struct order_queue *q);
 static void on_reply(void *arg, int code)
 {
     struct controller *c = ((struct group_order *)arg)->c;
+    unsigned node = ((struct group_order *)arg)->node;
     finish_order(arg, code);
-    if (c->rec.queued != NULL && controller_ready(c)) {
-        send_queued(&c->rec.queued->changes);
-        send_queued(&c->rec.queued->transfers);
+    /* The nodes take turns, in case the limit for all of them holds their orders back. */
+    for (unsigned i = 1; i <= NODES_MAX && c->rec.queued != NULL && controller_ready(c); i++) {
+        struct order_queue *queues = c->rec.queued->of_node[(node + i) % NODES_MAX];
+        send_queued(&queues[0]);
+        send_queued(&queues[1]);
     }
 }
 
@@ -100,7 +128,8 @@ static bool send_order(const struct group_order *order, struct actual_group *a)
     struct group_order *o = xmalloc(sizeof *o);
     *o = *order;
     c->rec.orders++;
-    c->rec.transfers += is_transfer(o);
+    c->rec.orders_to[o->node][is_transfer(o)]++;
+    a->awaited.raft_id = 0;
     a->ordered = true;
     if (controller_order(c, a->leader, o->group, o->kind, o->raft_id, on_reply, o) != SLUICE_E_OK) {
         finish_order(o, SLUICE_E_NO_CONNECTION);
@@ -140,11 +169,8 @@ static bool queue_order(const struct group_order *o, struct actual_group *a)
     if (c->rec.queued == NULL) {
         c->rec.queued = xcalloc(1, sizeof *c->rec.queued);
     }
-    struct order_queue *q = is_transfer(o) ? &c->rec.queued->transfers : &c->rec.queued->changes;
-    if (q->n + ORDERS_MIN >= controller_machine_shards(c->machine) / SHARDS_PER_QUEUED_ORDER) {
-        return false;
-    }
-    ARRAY_GROW(q->v, q->n, q->capacity, ORDERS_MIN);
+    struct order_queue *q = &c->rec.queued->of_node[o->node][is_transfer(o)];
+    ARRAY_GROW(q->v, q->n, q->capacity, NODE_CHANGES_MAX);
     q->v[q->n++] = *o;
     a->ordered = true;
     return true;
@@ -161,8 +187,10 @@ static void drop_queue(struct order_queue *q)
 void orders_drop_queued(struct controller *c)
 {
     if (c->rec.queued != NULL) {
-        drop_queue(&c->rec.queued->changes);
-        drop_queue(&c->rec.queued->transfers);
+        for (unsigned i = 0; i < NODES_MAX; i++) {
+            drop_queue(&c->rec.queued->of_node[i][0]);
+            drop_queue(&c->rec.queued->of_node[i][1]);
+        }
         free(c->rec.queued);
         c->rec.queued = NULL;
     }
@@ -171,13 +199,15 @@ void orders_drop_queued(struct controller *c)
 bool reconciler_order(struct controller *c, struct actual_group *a, int kind, uint64_t raft_id)
 {
     c->rec.steps++;
-    if (a->ordered || controller_now(c) < a->order_after_ms) {
+    const struct actual_node *leader = actual_node(c, a->leader);
+    if (leader == NULL || a->ordered || controller_now(c) < a->order_after_ms) {
         return false;
     }
     const struct group_order o = {.c = c,
                                   .group = a->group,
                                   .raft_id = raft_id,
                                   .kind = kind,
+                                  .node = (unsigned)(leader - c->actual_nodes),
                                   .term = a->term,
                                   .generation = get_generation(c, a->group)};
     return may_send(&o) ? send_order(&o, a) : queue_order(&o, a);

@@ -137,7 +137,6 @@ static void sum_attached_bytes(struct planner_cluster *p)
 void planner_prepare(struct planner_cluster *p)
 {
     memset(p->totals, 0, sizeof p->totals);
-    memset(p->zones, 0, sizeof p->zones);
     estimate_sizes(p);
     sum_attached_bytes(p);
     for (unsigned i = 0; i < p->n_shards; i++) {
@@ -148,6 +147,7 @@ void planner_prepare(struct planner_cluster *p)
         }
         FOR_EACH_NODE(node, layout.joining) {
             p->totals[node].incoming += planner_bytes_to_copy(s, (unsigned)node);
+            p->totals[node].attached += s->attached;
         }
         for (unsigned k = 0; k < s->n_replicas; k++) {
             p->totals[s->replicas[k].node].behind += s->replicas[k].behind ? s->bytes : 0;
@@ -157,6 +157,12 @@ void planner_prepare(struct planner_cluster *p)
             p->totals[s->leader].leader_load += planner_round_load(s->load);
         }
     }
+    planner_prepare_nodes(p);
+}
+
+void planner_prepare_nodes(struct planner_cluster *p)
+{
+    memset(p->zones, 0, sizeof p->zones);
     for (unsigned i = 0; i < p->n_nodes; i++) {
         const struct planner_node *n = &p->nodes[i];
         struct planner_total *total = &p->totals[i];

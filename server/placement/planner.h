@@ -24,11 +24,15 @@ enum {
     PLANNER_FILL_CANCEL = 95     /* copies in flight are cancelled above it */
 };
 
+/* A node has one budget for the copies that it sends, and one for those that it receives. A copy
+ * costs a minimum plus its bytes, and starts while both of its nodes are below the limit. */
 enum {
-    PLANNER_COPIES_MAX = 8,       /* replicas that are copied at a time */
-    PLANNER_LONG_COPIES_MAX = 6,  /* large ones among them, unless they replace a lost replica */
-    PLANNER_SPREAD_MOVES_MAX = 4, /* a move that improves zone spread starts only below this */
-    PLANNER_BALANCE_MOVES_MAX = 2 /* a move for balance starts only below this */
+    PLANNER_COPY_MIN_MIB = 32,
+    PLANNER_COPY_MAX_MIB = 512,
+    PLANNER_REPAIR_BUDGET_MIB = 4096,  /* for a replica of a lost node */
+    PLANNER_DRAIN_BUDGET_MIB = 3072,   /* for drains and additional replicas */
+    PLANNER_BALANCE_BUDGET_MIB = 2048, /* for balance, zone spread and attached shards */
+    PLANNER_LEADER_BUDGET = 16         /* leaderships that a node gains or loses in one plan */
 };
 
 /* ---- input ---- */
@@ -81,6 +85,7 @@ struct planner_shard {
     uint8_t n_replicas;
     uint8_t wanted;  /* the number of replicas that it should have */
     uint8_t leader;  /* the preferred one, or PLANNER_NONE */
+    uint8_t sender;  /* the actual leader, from which replicas copy, or PLANNER_NONE */
     uint8_t copying; /* the node that `copied` refers to */
     bool size_known; /* otherwise planner_prepare() estimates `bytes` */
     bool led;        /* it has a leader, without which its replicas cannot change */
@@ -95,6 +100,7 @@ struct planner_total {
     uint64_t capacity; /* bytes that its journals can grow to */
     uint64_t incoming; /* bytes that copies to it have yet to write */
     uint64_t behind;   /* size of its replicas that are behind */
+    uint64_t attached; /* bytes that will follow the anchors that are being copied to it */
     uint64_t bytes, load, leader_load;
     uint32_t replicas, leaders;
 };
@@ -110,6 +116,8 @@ struct planner_cluster {
 };
 
 void planner_prepare(struct planner_cluster *p);
+/* Derives `zones` and the capacities from the nodes, and keeps the other totals. */
+void planner_prepare_nodes(struct planner_cluster *p);
 /* Returns the index of the node with this id, or PLANNER_NONE. */
 unsigned planner_find_node(const struct planner_cluster *p, uint32_t id);
 /* Returns the number of nodes on which new shards can be placed, including those that are down. */
@@ -200,10 +208,22 @@ struct planner_options {
     bool spread; /* otherwise moves for PLANNER_ZONES and PLANNER_FOLLOW stay PLANNER_QUEUED */
 };
 
+/* What the copies in flight take of each node's budgets. */
+struct planner_budget {
+    uint32_t sending_mib[NODES_MAX], receiving_mib[NODES_MAX];
+    uint64_t worst_case[NODES_MAX]; /* bytes that they write if their sizes are underestimated */
+    uint64_t guessing;              /* the targets of copies whose size is unknown */
+};
+uint32_t planner_copy_cost_mib(uint64_t bytes);
+/* Returns true if the budget lets a move that has a target start now. */
+bool planner_budget_admits(const struct planner_budget *budget, const struct planner_cluster *p,
+                           const struct planner_move *move);
+
 struct planner_plan {
     /* First the moves in flight, then the needed ones, the most endangered shard first. */
     struct planner_move *moves;
     size_t n_moves, capacity;
+    struct planner_budget budget; /* of the moves that run or start */
 };
 
 /* Reviews the moves in flight. Then it finds a target for every replica that is missing, is on a
@@ -231,6 +251,10 @@ void planner_estimate_rebuild(const struct planner_cluster *p, uint64_t lost,
  * such moves repeatedly ends, and undoes none of them, while sizes and loads are constant. */
 bool planner_balance_leader(const struct planner_cluster *p, struct planner_move *out);
 bool planner_balance_replica(const struct planner_cluster *p, struct planner_move *out);
+/* Append as many such moves to a plan of planner_repair() as the budgets allow, and record them in
+ * the shards and the totals. They scan the shards a limited number of times. */
+void planner_balance_leaders(struct planner_cluster *p, struct planner_plan *plan);
+void planner_balance_replicas(struct planner_cluster *p, struct planner_plan *plan);
 /* Changes the shard and the totals as if a move that has a target had finished. */
 void planner_apply(struct planner_cluster *p, const struct planner_move *move);
 

@@ -1,4 +1,5 @@
-/* Finds the best single move of a leader or a replica.
+/* Finds the moves of leaders and replicas that balance the cluster. A search finds the best move.
+ * A sweep then takes every move that is nearly as good, each weighed after those before it.
  *
  * A leader's move by load reduces the sum of the squared loads. A move by count does not increase
  * that sum, and reduces the sum of the squared counts. A replica's move reduces the imbalance of
@@ -7,6 +8,14 @@
 
 #include "proto/base.h"
 #include "server/placement/planner_impl.h"
+
+/* Searches and sweeps in one plan. The next plan continues where they end. */
+enum { SWEEPS_MAX = 8, SWEPT_SHARDS_MAX = 100000 };
+
+static unsigned count_sweeps(const struct planner_cluster *p)
+{
+    return (unsigned)min_u64(SWEPT_SHARDS_MAX / (p->n_shards + 1) + 1, SWEEPS_MAX);
+}
 
 /* ---- leaders ---- */
 
@@ -38,38 +47,90 @@ static uint64_t weigh_leader_move(const struct planner_cluster *p, const struct 
     return fewer && gap >= load ? source->leaders - target->leaders : 0;
 }
 
-static bool find_leader_move(const struct planner_cluster *p, enum planner_reason reason,
+/* Returns the benefit of the best move of one shard's leader, or 0 if there is none. */
+static uint64_t weigh_leader(const struct planner_cluster *p, uint32_t shard,
+                             enum planner_reason reason, uint64_t minimum_gain,
                              struct planner_move *out)
+{
+    const struct planner_shard *s = &p->shards[shard];
+    if (s->leader == PLANNER_NONE || s->leader_stays || s->pinned || !p->nodes[s->leader].leads) {
+        return 0;
+    }
+    uint64_t best = 0;
+    for (unsigned k = 0; k < s->n_replicas; k++) {
+        unsigned to = s->replicas[k].node;
+        bool eligible = s->replicas[k].role == PLANNER_VOTING && p->nodes[to].leads;
+        uint64_t benefit = eligible ? weigh_leader_move(p, s, to, reason, minimum_gain) : 0;
+        if (benefit > best) {
+            best = benefit;
+            *out = (struct planner_move){.shard = shard,
+                                         .from = s->leader,
+                                         .to = (uint8_t)to,
+                                         .instead = PLANNER_NONE,
+                                         .reason = reason};
+        }
+    }
+    return best;
+}
+
+static uint64_t find_leader_move(const struct planner_cluster *p, enum planner_reason reason,
+                                 struct planner_move *out)
 {
     uint64_t minimum_gain = minimum_leader_gain(p);
     uint64_t best = 0;
     for (uint32_t i = 0; i < p->n_shards; i++) {
-        const struct planner_shard *s = &p->shards[i];
-        if (s->leader == PLANNER_NONE || s->leader_stays || s->pinned ||
-            !p->nodes[s->leader].leads) {
-            continue;
-        }
-        for (unsigned k = 0; k < s->n_replicas; k++) {
-            unsigned to = s->replicas[k].node;
-            bool eligible = s->replicas[k].role == PLANNER_VOTING && p->nodes[to].leads;
-            uint64_t benefit = eligible ? weigh_leader_move(p, s, to, reason, minimum_gain) : 0;
-            if (benefit > best) {
-                best = benefit;
-                *out = (struct planner_move){.shard = i,
-                                             .from = s->leader,
-                                             .to = (uint8_t)to,
-                                             .instead = PLANNER_NONE,
-                                             .reason = reason};
-            }
+        struct planner_move move;
+        uint64_t benefit = weigh_leader(p, i, reason, minimum_gain, &move);
+        if (benefit > best) {
+            best = benefit;
+            *out = move;
         }
     }
-    return best > 0;
+    return best;
+}
+
+static uint64_t search_leaders(const struct planner_cluster *p, struct planner_move *out)
+{
+    uint64_t benefit = find_leader_move(p, PLANNER_LEADER_LOAD, out);
+    return benefit > 0 ? benefit : find_leader_move(p, PLANNER_LEADER_COUNT, out);
 }
 
 bool planner_balance_leader(const struct planner_cluster *p, struct planner_move *out)
 {
-    return find_leader_move(p, PLANNER_LEADER_LOAD, out) ||
-           find_leader_move(p, PLANNER_LEADER_COUNT, out);
+    return search_leaders(p, out) > 0;
+}
+
+/* Returns false if one of the nodes has used up its budget. */
+static bool start_leader_move(struct planner_cluster *p, struct planner_plan *plan,
+                              const struct planner_move *move, unsigned moved[NODES_MAX])
+{
+    if (max_u64(moved[move->from], moved[move->to]) >= PLANNER_LEADER_BUDGET) {
+        return false;
+    }
+    moved[move->from]++;
+    moved[move->to]++;
+    planner_apply(p, move);
+    p->shards[move->shard].leader_stays = p->shards[move->shard].replicas_stay = true;
+    planner_append_move(plan, p, move);
+    return true;
+}
+
+void planner_balance_leaders(struct planner_cluster *p, struct planner_plan *plan)
+{
+    unsigned moved[NODES_MAX] = {0};
+    uint64_t minimum_gain = minimum_leader_gain(p);
+    for (unsigned sweeps = count_sweeps(p); sweeps > 0; sweeps--) {
+        struct planner_move best, move;
+        uint64_t top = search_leaders(p, &best);
+        if (top == 0 || !start_leader_move(p, plan, &best, moved)) {
+            return;
+        }
+        for (uint32_t i = 0; i < p->n_shards; i++) {
+            if (weigh_leader(p, i, best.reason, minimum_gain, &move) >= top - top / 10) {
+                start_leader_move(p, plan, &move, moved);
+            }
+        }
+    }
 }
 
 /* ---- replicas ---- */
@@ -110,15 +171,18 @@ static struct planner_level find_ideal_target(const struct replica_search *x, ui
     return ideal;
 }
 
-/* Counts the replicas of the stream whose first shard is `first`. */
+/* Counts the replicas of a stream if `first` is its first shard. */
 static void count_stream(struct replica_search *x, uint32_t first)
 {
     const struct planner_cluster *p = x->p;
+    if (first > 0 && p->shards[first - 1].stream == p->shards[first].stream) {
+        return;
+    }
     memset(x->of_stream, 0, sizeof x->of_stream);
     for (uint32_t i = first; i < p->n_shards && p->shards[i].stream == p->shards[first].stream;
          i++) {
-        for (unsigned k = 0; k < p->shards[i].n_replicas && p->shards[i].anchor == NULL; k++) {
-            x->of_stream[p->shards[i].replicas[k].node]++;
+        FOR_EACH_NODE(node, planner_get_layout(&p->shards[i]).staying) {
+            x->of_stream[node] += p->shards[i].anchor == NULL;
         }
     }
 }
@@ -165,7 +229,8 @@ static void consider_source(struct replica_search *x, uint32_t shard, uint64_t h
         struct planner_cost cost = planner_cost_to_add(&x->scale, &x->levels[to], s);
         double net = budget - planner_sum(cost);
         if (is_competitive(x, net) && (p->nodes[to].unreachable & others) == 0 &&
-            planner_admits(p, (unsigned)to, planner_unit_bytes(s), PLANNER_FILL_LIMIT)) {
+            planner_admits(p, (unsigned)to, p->totals[to].attached + planner_unit_bytes(s),
+                           PLANNER_FILL_LIMIT)) {
             const struct planner_move move = {.shard = shard,
                                               .from = (uint8_t)from,
                                               .to = (uint8_t)to,
@@ -188,24 +253,82 @@ static void consider_shard(struct replica_search *x, uint32_t shard)
     }
 }
 
-bool planner_balance_replica(const struct planner_cluster *p, struct planner_move *out)
+/* Returns false if no move is worthwhile. Otherwise x->move is the best one. */
+static bool search_replicas(const struct planner_cluster *p, struct replica_search *x)
 {
-    struct replica_search x = {
+    *x = (struct replica_search){
         .p = p, .sets = planner_classify_nodes(p), .scale = planner_get_scale(p)};
     for (unsigned i = 0; i < p->n_nodes; i++) {
-        x.levels[i] = planner_get_level(p, &x.scale, i);
-        x.sets.takers &= p->nodes[i].slow ? ~planner_bit(i) : UINT64_MAX;
+        x->levels[i] = planner_get_level(p, &x->scale, i);
+        x->sets.takers &= p->nodes[i].slow ? ~planner_bit(i) : UINT64_MAX;
     }
-    x.ideal = find_ideal_target(&x, x.sets.takers);
+    x->ideal = find_ideal_target(x, x->sets.takers);
     for (unsigned zone = 0; zone < NODES_MAX; zone++) {
-        x.ideal_of_zone[zone] = find_ideal_target(&x, x.sets.takers & p->zones[zone]);
+        x->ideal_of_zone[zone] = find_ideal_target(x, x->sets.takers & p->zones[zone]);
     }
     for (uint32_t i = 0; i < p->n_shards; i++) {
-        if (i == 0 || p->shards[i - 1].stream != p->shards[i].stream) {
-            count_stream(&x, i);
-        }
-        consider_shard(&x, i);
+        count_stream(x, i);
+        consider_shard(x, i);
     }
+    return x->top_gain > 0;
+}
+
+bool planner_balance_replica(const struct planner_cluster *p, struct planner_move *out)
+{
+    struct replica_search x;
+    bool found = search_replicas(p, &x);
     *out = x.move;
-    return x.top_gain > 0;
+    return found;
+}
+
+/* Starts x->move if the budget admits it. */
+static void start_copy(struct planner_cluster *p, struct planner_plan *plan,
+                       struct replica_search *x)
+{
+    const struct planner_move *move = &x->move;
+    struct planner_shard *s = &p->shards[move->shard];
+    if (s->n_replicas == REPLICAS_MAX || !planner_budget_admits(&plan->budget, p, move)) {
+        return;
+    }
+    planner_append_move(plan, p, move);
+    s->replicas[s->n_replicas++] =
+        (struct planner_replica){.node = move->to, .role = PLANNER_JOINING, .replaces = move->from};
+    s->leader_stays = true;
+    planner_uncount_replica(p, s, move->from);
+    planner_count_replica(p, s, move->to);
+    p->totals[move->to].incoming += s->bytes;
+    p->totals[move->to].attached += s->attached;
+    x->of_stream[move->from]--;
+    x->of_stream[move->to]++;
+    x->levels[move->from] = planner_get_level(p, &x->scale, move->from);
+    x->levels[move->to] = planner_get_level(p, &x->scale, move->to);
+    if (plan->budget.receiving_mib[move->to] >= PLANNER_BALANCE_BUDGET_MIB) {
+        x->sets.takers &= ~planner_bit(move->to);
+    }
+}
+
+/* The search ignores the budgets. Otherwise the moves that a busy node delays would be replaced by
+ * worse ones, which become needless once it has its share. */
+void planner_balance_replicas(struct planner_cluster *p, struct planner_plan *plan)
+{
+    struct replica_search x;
+    for (unsigned sweeps = count_sweeps(p); sweeps > 0 && search_replicas(p, &x); sweeps--) {
+        const size_t before = plan->n_moves;
+        const double top_gain = x.top_gain;
+        const int preference = x.preference - (x.preference > 0 ? x.preference / 4 : 0);
+        const unsigned target = x.move.to;
+        start_copy(p, plan, &x);
+        for (uint32_t i = 0; i < p->n_shards; i++) {
+            count_stream(&x, i);
+            x.top_gain = top_gain;
+            x.gain = 0;
+            consider_shard(&x, i);
+            if (x.gain > 0 && x.preference >= preference) {
+                start_copy(p, plan, &x);
+            }
+        }
+        if (plan->n_moves == before || (x.sets.takers & planner_bit(target)) == 0) {
+            return;
+        }
+    }
 }

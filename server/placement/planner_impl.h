@@ -82,6 +82,12 @@ static inline unsigned planner_count_in_zone(const struct planner_cluster *p, ui
 /* Returns the nodes whose zones have more than `limit` of the nodes in `set`. */
 uint64_t planner_crowded_nodes(const struct planner_cluster *p, uint64_t set, unsigned limit);
 
+/* ---- planner_budget.c ---- */
+
+/* Appends a move, and charges it to the budget if it is a copy that runs or starts. */
+void planner_append_move(struct planner_plan *plan, const struct planner_cluster *p,
+                         const struct planner_move *move);
+
 /* ---- planner_cost.c: one measure of imbalance (README.md, "Balance") ---- */
 
 /* The cluster's means, by which fill, load and count are compared. No move changes them. */

@@ -6,8 +6,6 @@
 #include "proto/base.h"
 #include "server/placement/planner_impl.h"
 
-enum { LONG_COPY_BYTES = 256 << 20 };
-
 struct repair {
     struct planner_cluster p; /* a copy, which shares the shards */
     struct planner_sets sets;
@@ -15,9 +13,6 @@ struct repair {
     struct planner_options options;
     bool estimate; /* only nodes and space matter */
     struct planner_plan *plan;
-    unsigned copies;      /* running or starting */
-    unsigned long_copies; /* see is_long_copy() */
-    uint64_t guessing;    /* the targets of such copies whose size is unknown */
     /* The last shard without an anchor that got a replacement, and the nodes planned for it. */
     const struct planner_shard *anchor;
     uint64_t anchor_nodes;
@@ -28,21 +23,6 @@ static void repair_init(struct repair *r, const struct planner_cluster *p,
 {
     *r = (struct repair){
         .p = *p, .sets = planner_classify_nodes(p), .scale = planner_get_scale(p), .plan = plan};
-}
-
-static void append_move(struct planner_plan *plan, const struct planner_move *move)
-{
-    if (plan->n_moves == plan->capacity) {
-        plan->capacity = plan->capacity > 0 ? 2 * plan->capacity : 16;
-        plan->moves = xrealloc(plan->moves, plan->capacity * sizeof *plan->moves);
-    }
-    plan->moves[plan->n_moves++] = *move;
-}
-
-void planner_plan_free(struct planner_plan *plan)
-{
-    free(plan->moves);
-    *plan = (struct planner_plan){0};
 }
 
 /* ---- targets ---- */
@@ -218,20 +198,6 @@ static void release_target(struct repair *r, const struct planner_shard *s,
     }
 }
 
-/* Returns true for a copy that a repair should not have to wait for. */
-static bool is_long_copy(const struct repair *r, const struct planner_move *move)
-{
-    return r->p.shards[move->shard].bytes >= LONG_COPY_BYTES &&
-           (planner_set_of(move->from) & r->sets.lost) == 0;
-}
-
-static void count_copy(struct repair *r, const struct planner_move *move)
-{
-    r->copies++;
-    r->long_copies += is_long_copy(r, move);
-    r->guessing |= r->p.shards[move->shard].size_known ? 0 : planner_bit(move->to);
-}
-
 static void review_move(struct repair *r, uint32_t shard, const struct planner_replica *joining)
 {
     const struct planner_shard *s = &r->p.shards[shard];
@@ -258,10 +224,8 @@ static void review_move(struct repair *r, uint32_t shard, const struct planner_r
     }
     if (move.status == PLANNER_CANCEL) {
         release_target(r, s, &move);
-    } else if (move.status == PLANNER_RUNNING) {
-        count_copy(r, &move);
     }
-    append_move(r->plan, &move);
+    planner_append_move(r->plan, &r->p, &move);
 }
 
 /* Returns true if the shard has a move that runs or is being cancelled. The review ends at a
@@ -367,21 +331,11 @@ static struct need assess_shard(const struct repair *r, uint32_t shard)
 static void schedule_move(struct repair *r, struct need *need, struct planner_move *move)
 {
     const struct planner_shard *s = &r->p.shards[move->shard];
-    unsigned limit = PLANNER_COPIES_MAX;
-    if (move->reason == PLANNER_ZONES || move->reason == PLANNER_FOLLOW) {
-        bool settled = r->p.nodes[move->to].settled;
-        limit = r->options.spread && settled ? PLANNER_SPREAD_MOVES_MAX : 0;
-    }
-    if (is_long_copy(r, move) && r->long_copies >= PLANNER_LONG_COPIES_MAX) {
-        limit = 0;
-    }
-    /* Copies of unknown size go one at a time, so that the target's free space shows each. */
-    bool guessing = !s->size_known && (r->guessing & planner_bit(move->to)) != 0;
-    move->status = PLANNER_QUEUED;
-    if (r->copies < limit && !need->busy && !guessing && s->n_replicas < REPLICAS_MAX) {
-        move->status = PLANNER_START;
-        count_copy(r, move);
-    }
+    bool optional = move->reason == PLANNER_ZONES || move->reason == PLANNER_FOLLOW;
+    bool allowed = !optional || (r->options.spread && r->p.nodes[move->to].settled);
+    bool starts = allowed && !need->busy && s->n_replicas < REPLICAS_MAX &&
+                  planner_budget_admits(&r->plan->budget, &r->p, move);
+    move->status = starts ? PLANNER_START : PLANNER_QUEUED;
     need->busy = true;
     reserve_target(&r->p, s, move->to);
     if (move->from != PLANNER_NONE) {
@@ -410,7 +364,7 @@ static void plan_replacement(struct repair *r, struct need *need, struct planner
         layout->holders |= planner_bit(move.to);
         layout->staying = (layout->staying & ~planner_set_of(from)) | planner_bit(move.to);
     }
-    append_move(r->plan, &move);
+    planner_append_move(r->plan, &r->p, &move);
 }
 
 /* A shard with more replicas than it wants loses the bad ones without a replacement. */
@@ -465,7 +419,7 @@ static void plan_spread(struct repair *r, struct need *need)
     if (move.to != PLANNER_NONE) {
         schedule_move(r, need, &move);
     }
-    append_move(r->plan, &move);
+    planner_append_move(r->plan, &r->p, &move);
 }
 
 static void plan_follow(struct repair *r, struct need *need)
@@ -484,7 +438,7 @@ static void plan_follow(struct repair *r, struct need *need)
     if (move.to != PLANNER_NONE) {
         schedule_move(r, need, &move);
     }
-    append_move(r->plan, &move);
+    planner_append_move(r->plan, &r->p, &move);
 }
 
 static void plan_moves(struct repair *r)

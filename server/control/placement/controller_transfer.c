@@ -172,7 +172,8 @@ void lead_transfer(struct call *call)
         return;
     }
     if (r == NULL) {
-        struct planner_cluster *p = placement_view_build(c, c->map);
+        struct planner_cluster *p = xmalloc(sizeof *p);
+        totals_describe(c, c->map, p);
         r = shard_choose_successor(c, p, s, a);
         placement_view_free(p);
     }

@@ -122,13 +122,21 @@ static void note_queued(struct controller *c, unsigned repairs, unsigned spreads
     }
 }
 
+void moves_clear_summary(struct move_state *state)
+{
+    state->stats = (struct placement_stats){.started = state->stats.started,
+                                            .cancelled = state->stats.cancelled};
+    memset(state->additions_mib, 0, sizeof state->additions_mib);
+    state->n_drains = state->n_notes = 0;
+}
+
 void moves_summarize(struct controller *c, const struct planner_cluster *p,
                      const struct planner_plan *plan)
 {
     struct move_state *state = c->rec.moves;
     struct blocked_moves blocked[PLANNER_CAUSES] = {0};
     unsigned repairs = 0, spreads = 0, follows = 0;
-    placement_forget_plan(c);
+    moves_clear_summary(state);
     for (size_t i = 0; i < plan->n_moves; i++) {
         const struct planner_move *move = &plan->moves[i];
         if (move->status == PLANNER_BLOCKED) {
@@ -140,7 +148,10 @@ void moves_summarize(struct controller *c, const struct planner_cluster *p,
             follows += move->reason == PLANNER_FOLLOW;
         } else {
             state->stats.running++;
-            state->additions += move->reason == PLANNER_MISSING;
+            if (move->reason == PLANNER_MISSING) {
+                state->additions_mib[move->to] +=
+                    planner_copy_cost_mib(p->shards[move->shard].bytes);
+            }
         }
     }
     for (enum planner_cause cause = 0; cause < PLANNER_CAUSES; cause++) {

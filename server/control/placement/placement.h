@@ -18,15 +18,14 @@ void reconcile_voters(struct controller *c, const struct cluster_map *map,
 /* Has the node's vote in the controller withdrawn, so that it can be switched off once it is
  * removed. Returns false if the removal may proceed. Otherwise the call waits, or was refused. */
 bool voters_delay_removal(struct call *call, uint32_t node);
-/* Starts and cancels the moves for repair, drains and zone spread, and notes what is blocked. */
-void reconcile_moves(struct controller *c, const struct cluster_map *map);
+/* Makes a plan if one is due: starts and cancels the moves for repair, drains, zone spread and
+ * balance. Notes what is blocked. */
+void reconcile_moves(struct controller *c);
 /* Takes the next step that brings a shard's members and leader in line with the map. */
 void reconcile_shard(struct controller *c, const struct map_shard *s);
 /* Returns true if the shard has no leader, and lacks a majority because its replicas are lost,
  * damaged, or on nodes that have been down for a minute. */
 bool placement_shard_is_lost(const struct controller *c, const struct map_shard *s);
-/* Periodically moves a leadership or a replica to a less loaded node. */
-void reconcile_balance(struct controller *c, const struct cluster_map *map);
 
 /* Records the size in a replica's report, and the progress of a copy. */
 void placement_record_size(struct controller *c, struct actual_group *a,
@@ -49,10 +48,10 @@ bool node_takes_replicas(const struct controller *c, const struct map_node *n);
 unsigned drain_look(const struct controller *c, const struct cluster_map *map, uint32_t node,
                     char reason[ERR_MAX]);
 /* Returns true if the node is draining and has no replicas left. */
-bool drain_is_empty(const struct cluster_map *map, uint32_t node);
+bool drain_is_empty(const struct controller *c, const struct cluster_map *map, uint32_t node);
 /* Returns true if the controller would lose its majority without the nodes whose drain is empty. */
-bool drain_holds_majority(const struct cluster_map *map, const struct group_peer *peers,
-                          unsigned n_peers);
+bool drain_holds_majority(const struct controller *c, const struct cluster_map *map,
+                          const struct group_peer *peers, unsigned n_peers);
 /* Adds the status note for a draining node without replicas. Scripts stop the node once it is
  * "drained", so the note says that only when the controller can do without it. */
 void drain_note_empty(struct controller *c, const struct cluster_map *map, uint32_t node,

@@ -30,6 +30,29 @@ static inline uint32_t placement_node_id(const struct planner_cluster *p, unsign
 /* Returns the shard's first joining replica, whose progress is watched, or NULL. */
 const struct map_replica *placement_watched_replica(const struct map_shard *s);
 
+/* ---- placement_totals.c ---- */
+
+/* The nodes' totals as of the last plan. The numbers of replicas and leaders follow the map. */
+struct placement_totals {
+    struct cluster_map *map;
+    struct planner_total of_node[NODES_MAX];
+    uint32_t held[NODES_MAX];   /* replicas in any role, including those of deleted streams */
+    bool moves_due, counts_due; /* a stream has changed that may need a move, or another count */
+    struct {
+        uint64_t until_ms;
+        char reason[ERR_MAX];
+    } drains[NODES_MAX]; /* the last results of drain_look() */
+};
+
+/* Returns the totals for a map, in time proportional to its changes. Returns NULL if there are
+ * none yet, or if the list of nodes has changed. */
+struct placement_totals *totals_follow(const struct controller *c, const struct cluster_map *map);
+/* Takes the totals from a complete view of the map. */
+void totals_reset(struct controller *c, struct cluster_map *map, const struct planner_cluster *p);
+/* Describes the current nodes with their totals, and no shards. */
+void totals_describe(struct controller *c, struct cluster_map *map, struct planner_cluster *out);
+void totals_free(struct placement_totals *totals);
+
 /* ---- reconciler_moves.c, move_notes.c ---- */
 
 enum { MOVE_NOTES_MAX = PLANNER_CAUSES + 2 };
@@ -54,14 +77,9 @@ struct pending_removal {
     uint64_t until_ms; /* the request renews it while it waits */
 };
 
-/* Views of all shards are this far apart, so that they take a small part of the loop. */
-enum { VIEW_SHARDS_PER_MS = 100 };
-
-/* The nodes and their totals, without the shards. */
-struct recent_totals {
-    struct planner_cluster view;
-    uint64_t map_version, until_ms;
-};
+/* Scans of all shards are apart by 1 ms for so many shards, so that they take a small part of the
+ * loop: while replicas move, while moves are blocked, and while nothing happens. */
+enum { VIEW_SHARDS_PER_MS = 100, BLOCKED_SHARDS_PER_MS = 10, QUIET_SHARDS_PER_MS = 2 };
 
 /* What remains of the last plan. */
 struct move_state {
@@ -69,10 +87,11 @@ struct move_state {
     struct pending_removal removal;
     bool in_pass;
     struct pending_shards pending;
-    struct recent_totals recent;
-    uint64_t earliest_ms, latest_ms; /* for the next plan */
-    uint64_t map_version;
-    unsigned additions; /* running copies that replace no other replica */
+    struct placement_totals *totals;   /* may be NULL */
+    uint64_t loads_ms;                 /* when the mean loads were updated */
+    uint64_t earliest_ms, latest_ms;   /* for the next plan */
+    uint32_t conditions;               /* a checksum of the nodes' states and the settings */
+    uint32_t additions_mib[NODES_MAX]; /* the cost of running copies that replace no replica */
     struct placement_stats stats;
     struct drain_obstacle drains[NODES_MAX]; /* the first one of each node */
     unsigned n_drains;
@@ -87,6 +106,7 @@ struct planner_options moves_get_options(const struct controller *c);
 /* Proposes a move of a replica, and records it. */
 void moves_start(struct controller *c, const struct planner_cluster *p,
                  const struct planner_move *move);
+void moves_clear_summary(struct move_state *state);
 /* Sets the gauges, the drains' obstacles and the notes from a plan. */
 void moves_summarize(struct controller *c, const struct planner_cluster *p,
                      const struct planner_plan *plan);
@@ -103,6 +123,10 @@ const struct map_replica *shard_choose_successor(const struct controller *c,
 
 /* ---- reconciler_balance.c ---- */
 
+/* Extends a plan by moves for balance and starts them, if a round is due. */
+void balance_run(struct controller *c, struct planner_cluster *p, struct planner_plan *plan);
+/* Makes the next round come as soon as in a small cluster. */
+void balance_expect_change(struct controller *c);
 /* Starts balancing now, even with `rebalance = false`, and continues until the load is even. It
  * also releases the pinned leaders that only this node knows. */
 void balance_ask(struct controller *c);
@@ -115,6 +139,7 @@ struct balance_state {
     bool repairs;    /* a repair makes progress */
     bool spreads;    /* a move for zone spread or to an anchor is waiting, and goes first */
     unsigned moving; /* shards with a move in progress */
+    struct planner_budget budget;
     uint64_t leaders_wait_ms, replicas_wait_ms; /* remaining wait after a node came up */
 };
 struct balance_state balance_get_state(const struct controller *c, const struct planner_cluster *p,

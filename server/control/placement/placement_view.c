@@ -188,6 +188,7 @@ void placement_view_shard(const struct controller *c, const struct planner_clust
     *out = (struct planner_shard){.group = s->group,
                                   .wanted = (uint8_t)stream->replicas,
                                   .leader = (uint8_t)planner_find_node(p, s->preferred_leader),
+                                  .sender = PLANNER_NONE,
                                   .copying = PLANNER_NONE,
                                   .size_known = stream->status == STREAM_CREATING || s->coming,
                                   .closed = s->closed,
@@ -202,6 +203,7 @@ void placement_view_shard(const struct controller *c, const struct planner_clust
     out->bytes = a->bytes;
     out->size_known |= a->size_known;
     out->led = group_led(c, a);
+    out->sender = (uint8_t)planner_find_node(p, a->leader);
     out->pinned |= a->leader_pinned;
     out->avoid = now < a->copy.avoid_until_ms ? a->copy.avoid : 0;
     out->leader_stays |= a->balanced_ms != 0 && now < a->balanced_ms + LEADER_PAUSE_MS;
@@ -241,11 +243,7 @@ struct planner_cluster *placement_view_build(const struct controller *c,
 {
     struct planner_cluster *p = xmalloc(sizeof *p);
     placement_view_nodes(c, map, p);
-    size_t n = 0;
-    for (unsigned i = 0; i < map->n_streams; i++) {
-        n += cluster_map_at(map, i)->n_shards;
-    }
-    p->shards = xmalloc((n + 1) * sizeof *p->shards);
+    p->shards = xmalloc((map->n_shards + 1) * sizeof *p->shards);
     for (unsigned i = 0; i < map->n_streams; i++) {
         const struct map_stream *stream = cluster_map_at(map, i);
         for (unsigned k = 0; k < stream->n_shards && stream->status != STREAM_DELETING; k++) {
@@ -296,7 +294,8 @@ struct planner_cluster *placement_view_of_pass(struct controller *c)
 {
     sluice_assert(c->rec.moves != NULL && c->rec.moves->in_pass);
     if (c->rec.view == NULL) {
-        c->rec.view = placement_view_build(c, c->map);
+        c->rec.view = xmalloc(sizeof *c->rec.view);
+        totals_describe(c, c->map, c->rec.view);
     }
     return c->rec.view;
 }
@@ -321,30 +320,17 @@ static bool place_entry(struct planner_cluster *p, uint32_t replicas, uint64_t r
     return planner_place(p, e->shards, e->replicas, (uint32_t)rotation, e->placement);
 }
 
-static struct planner_cluster get_totals(struct controller *c, const struct cluster_map *map)
-{
-    struct recent_totals *recent = &placement_get_state(c)->recent;
-    if (recent->map_version != map->version || controller_now(c) >= recent->until_ms) {
-        struct planner_cluster *p = placement_view_build(c, map);
-        *recent = (struct recent_totals){*p, map->version,
-                                         controller_now(c) + p->n_shards / VIEW_SHARDS_PER_MS};
-        recent->view.shards = NULL;
-        recent->view.n_shards = 0;
-        placement_view_free(p);
-    }
-    return recent->view;
-}
-
 /* Requests that arrive together see the same map, and would all choose the same nodes. Each
  * therefore also counts the choices of those before it. */
 static bool place_for_request(struct controller *c, uint32_t replicas, struct controller_entry *e)
 {
-    const struct cluster_map *map = controller_fresh_map(c);
+    struct cluster_map *map = controller_fresh_map(c);
     struct pending_shards *pending = &placement_get_state(c)->pending;
     if (pending->next_group != map->next_group) {
         *pending = (struct pending_shards){.next_group = map->next_group};
     }
-    struct planner_cluster totals = get_totals(c, map), *p = &totals;
+    struct planner_cluster totals, *p = &totals;
+    totals_describe(c, map, p);
     for (unsigned i = 0; i < p->n_nodes; i++) {
         p->totals[i].replicas += pending->replicas[i];
         p->totals[i].leaders += pending->leaders[i];

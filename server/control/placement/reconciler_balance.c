@@ -1,4 +1,4 @@
-/* Moves leaderships and replicas to less loaded nodes, one per round, as the planner chooses them.
+/* Moves leaderships and replicas to less loaded nodes, in rounds, as the planner chooses them.
  *
  * - Leaderships go by a shard's mean load of about a minute, so a burst moves nothing. Replicas go
  *   by the mean of a quarter of an hour, because moving one takes a copy.
@@ -11,6 +11,7 @@
 
 enum {
     ROUND_MS = 2000,
+    BUSY_ROUNDS = 4, /* in that time, while replicas or leaders move */
     /* a leader must have observed a shard for this long before its load counts */
     LOAD_OBSERVED_MIN_MS = 10000,
     /* approximate numbers of rounds over which the load is averaged */
@@ -22,9 +23,17 @@ enum {
 
 /* ---- observing the cluster ---- */
 
+/* A large cluster is sampled less often. One sample still counts for a quarter at most, so that a
+ * burst moves nothing. */
+static uint64_t update_mean(uint64_t mean, uint64_t sample, uint64_t rounds, uint64_t window)
+{
+    uint64_t weight = min_u64(rounds, window / 4);
+    return (mean * (window - weight) + sample * weight) / window;
+}
+
 /* Updates the moving averages of a shard's write load. After a leader change the old values are
  * kept until the new leader has observed the shard for long enough. */
-static void update_mean_load(struct controller *c, struct actual_group *a)
+static void update_mean_load(struct controller *c, struct actual_group *a, uint64_t rounds)
 {
     uint64_t now = controller_now(c);
     const struct replica_heat *h = a->heat;
@@ -38,15 +47,18 @@ static void update_mean_load(struct controller *c, struct actual_group *a)
         a->load = a->long_load = load;
         a->load_known = true;
     }
-    a->load = (a->load * (LOAD_ROUNDS - 1) + load) / LOAD_ROUNDS;
-    a->long_load = (a->long_load * (LONG_LOAD_ROUNDS - 1) + load) / LONG_LOAD_ROUNDS;
+    a->load = update_mean(a->load, load, rounds, LOAD_ROUNDS);
+    a->long_load = update_mean(a->long_load, load, rounds, LONG_LOAD_ROUNDS);
 }
 
 static void update_mean_loads(struct controller *c)
 {
-    for (size_t i = 0; i < c->actual.cap; i++) {
+    uint64_t round_ms = balance_interval_ms(c, ROUND_MS);
+    uint64_t rounds = (controller_now(c) - c->rec.moves->loads_ms) / round_ms;
+    c->rec.moves->loads_ms += rounds * round_ms;
+    for (size_t i = 0; rounds > 0 && i < c->actual.cap; i++) {
         if (c->actual.slots[i].id != 0) {
-            update_mean_load(c, c->actual.slots[i].value);
+            update_mean_load(c, c->actual.slots[i].value, rounds);
         }
     }
 }
@@ -85,7 +97,8 @@ static bool is_finishing_move(const struct planner_cluster *p, const struct plan
 struct balance_state balance_get_state(const struct controller *c, const struct planner_cluster *p,
                                        const struct planner_plan *plan)
 {
-    struct balance_state state = {.off = !c->settings->rebalance && !c->rec.balance_asked};
+    struct balance_state state = {.off = !c->settings->rebalance && !c->rec.balance_asked,
+                                  .budget = plan->budget};
     examine_nodes(c, p, &state);
     for (size_t i = 0; i < plan->n_moves; i++) {
         const struct planner_move *move = &plan->moves[i];
@@ -133,7 +146,8 @@ Sluice__RebalanceReply__Hold balance_next_replica(const struct planner_cluster *
     if (!state->spreads && !planner_balance_replica(p, out)) {
         return BALANCE_HOLD(EVEN);
     }
-    if (state->off || state->moving >= PLANNER_BALANCE_MOVES_MAX) {
+    if (state->off ||
+        (state->spreads ? state->moving > 0 : !planner_budget_admits(&state->budget, p, out))) {
         return state->off ? BALANCE_HOLD(OFF) : BALANCE_HOLD(BUSY);
     }
     return state->replicas_wait_ms > 0 ? BALANCE_HOLD(SETTLES) : BALANCE_HOLD(FREE);
@@ -166,48 +180,60 @@ static void move_leader(struct controller *c, const struct planner_cluster *p,
     }
 }
 
-/* Makes at most one move. Returns true if none is needed. */
-static bool balance_once(struct controller *c, const struct planner_cluster *p,
-                         const struct balance_state *state)
+/* Appends the moves that may start now. Returns true if none is needed. */
+static bool plan_balance(struct planner_cluster *p, const struct balance_state *state,
+                         struct planner_plan *plan)
 {
-    struct planner_move move;
-    Sluice__RebalanceReply__Hold leaders = balance_next_leader(p, state, &move);
-    if (leaders == BALANCE_HOLD(FREE)) {
-        move_leader(c, p, &move);
+    if (state->down != 0) {
         return false;
     }
-    if (state->off) {
-        return false; /* the search for a replica would be wasted */
+    const size_t before = plan->n_moves;
+    if (state->leaders_wait_ms == 0) {
+        planner_balance_leaders(p, plan);
     }
-    Sluice__RebalanceReply__Hold replicas = balance_next_replica(p, state, &move);
-    if (replicas == BALANCE_HOLD(FREE) && !state->spreads) {
-        moves_start(c, p, &move);
+    bool held = state->off || state->drains != 0 || state->repairs || state->spreads;
+    if (!held && state->replicas_wait_ms == 0) {
+        planner_balance_replicas(p, plan);
     }
-    return leaders == BALANCE_HOLD(EVEN) && replicas == BALANCE_HOLD(EVEN) && state->moving == 0;
+    return !held && state->replicas_wait_ms == 0 && plan->n_moves == before && state->moving == 0;
 }
 
-void reconcile_balance(struct controller *c, const struct cluster_map *map)
+void balance_run(struct controller *c, struct planner_cluster *p, struct planner_plan *plan)
 {
-    uint64_t now = controller_now(c);
+    uint64_t now = controller_now(c), round_ms = balance_interval_ms(c, ROUND_MS);
     /* A preferred leader from a stale view would undo a pin that is not applied yet. */
-    if (now < c->rec.balance_ms || c->rec.proposals > 0 || c->map != map ||
+    if (now < c->rec.balance_ms || c->rec.proposals > 0 ||
         controller_proposing(c, CONTROLLER_REPLICA) ||
         controller_proposing(c, CONTROLLER_PREFERRED)) {
         return;
     }
-    c->rec.balance_ms = now + balance_interval_ms(c, ROUND_MS);
-    const struct planner_cluster *p = placement_view_of_pass(c);
-    struct planner_plan plan;
-    planner_repair(p, moves_get_options(c), &plan);
-    const struct balance_state state = balance_get_state(c, p, &plan);
-    planner_plan_free(&plan);
-    bool even = balance_once(c, p, &state);
-    if (c->rec.proposals > 0 || state.moving > 0) {
-        c->rec.balance_asked_ms = now;
+    const struct balance_state state = balance_get_state(c, p, plan);
+    const size_t first = plan->n_moves;
+    bool even = plan_balance(p, &state, plan);
+    for (size_t i = first; i < plan->n_moves; i++) {
+        const struct planner_move *move = &plan->moves[i];
+        if (move->reason == PLANNER_LEADER_LOAD || move->reason == PLANNER_LEADER_COUNT) {
+            move_leader(c, p, move);
+        } else {
+            moves_start(c, p, move);
+        }
     }
+    if (plan->n_moves > first || state.moving > 0) {
+        c->rec.balance_asked_ms = now;
+        round_ms /= BUSY_ROUNDS;
+    } else if (state.leaders_wait_ms == 0) {
+        round_ms = max_u64(round_ms, p->n_shards / QUIET_SHARDS_PER_MS);
+    }
+    c->rec.balance_ms = now + round_ms;
     c->rec.balance_asked =
         c->rec.balance_asked && !even && now < c->rec.balance_asked_ms + REQUEST_IDLE_MS;
     update_mean_loads(c);
+}
+
+void balance_expect_change(struct controller *c)
+{
+    c->rec.balance_ms =
+        min_u64(c->rec.balance_ms, controller_now(c) + balance_interval_ms(c, ROUND_MS));
 }
 
 void balance_ask(struct controller *c)

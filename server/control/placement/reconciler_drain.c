@@ -120,8 +120,8 @@ static bool has_replica_down(const struct controller *c, const struct map_shard 
     return false;
 }
 
-unsigned drain_look(const struct controller *c, const struct cluster_map *map, uint32_t node,
-                    char err[ERR_MAX])
+static unsigned examine_drain(const struct controller *c, const struct cluster_map *map,
+                              uint32_t node, char err[ERR_MAX])
 {
     enum drain_cause worst = DRAIN_NOT_BLOCKED;
     const struct map_shard *shard = NULL;
@@ -193,31 +193,44 @@ unsigned drain_look(const struct controller *c, const struct cluster_map *map, u
     return left;
 }
 
-/* ---- the controller's voters ---- */
-
-bool drain_is_empty(const struct cluster_map *map, uint32_t node)
+unsigned drain_look(const struct controller *c, const struct cluster_map *map, uint32_t node,
+                    char err[ERR_MAX])
 {
+    struct placement_totals *totals = totals_follow(c, map);
     const struct map_node *n = cluster_map_node(map, node);
-    bool empty = n != NULL && n->state == NODE_DRAINING;
-    for (unsigned i = 0; empty && i < map->n_streams; i++) {
-        for (unsigned k = 0; empty && k < cluster_map_at(map, i)->n_shards; k++) {
-            empty = cluster_map_replica(&cluster_map_at(map, i)->shards[k], node) == NULL;
-        }
+    if (totals == NULL || n == NULL) {
+        return examine_drain(c, map, node, err);
     }
-    return empty;
+    size_t i = (size_t)(n - map->nodes);
+    if (totals->held[i] > 0 && controller_now(c) >= totals->drains[i].until_ms) {
+        unsigned left = examine_drain(c, map, node, totals->drains[i].reason);
+        sluice_assert(left == totals->held[i]);
+        totals->drains[i].until_ms = controller_now(c) + map->n_shards / VIEW_SHARDS_PER_MS;
+    }
+    err_set(err, "%s", totals->held[i] > 0 ? totals->drains[i].reason : "");
+    return totals->held[i];
 }
 
-bool drain_holds_majority(const struct cluster_map *map, const struct group_peer *peers,
-                          unsigned n_peers)
+/* ---- the controller's voters ---- */
+
+bool drain_is_empty(const struct controller *c, const struct cluster_map *map, uint32_t node)
+{
+    const struct map_node *n = cluster_map_node(map, node);
+    char reason[ERR_MAX];
+    return n != NULL && n->state == NODE_DRAINING && drain_look(c, map, node, reason) == 0;
+}
+
+bool drain_holds_majority(const struct controller *c, const struct cluster_map *map,
+                          const struct group_peer *peers, unsigned n_peers)
 {
     unsigned voters = 0, empty = 0;
     for (unsigned i = 0; i < n_peers; i++) {
         voters += peers[i].voter;
-        empty += peers[i].voter && drain_is_empty(map, raft_id_node(peers[i].raft_id));
+        empty += peers[i].voter && drain_is_empty(c, map, raft_id_node(peers[i].raft_id));
     }
     unsigned mapped_empty = 0;
     for (unsigned i = 0; i < map->n_controller_voters; i++) {
-        mapped_empty += drain_is_empty(map, map->controller[i].node);
+        mapped_empty += drain_is_empty(c, map, map->controller[i].node);
     }
     return (empty > 0 && 2 * empty >= voters) || 2 * mapped_empty >= map->n_controller_voters;
 }
@@ -230,7 +243,7 @@ void drain_note_empty(struct controller *c, const struct cluster_map *map, uint3
                         "node %u is draining: no other node can run the controller: add a node or "
                         "start one, or keep this one ('sluice node undrain %u')",
                         node, node);
-    } else if (drain_holds_majority(map, peers, n_peers)) {
+    } else if (drain_holds_majority(c, map, peers, n_peers)) {
         reconciler_note(c, "node %u is draining: the controller is moving to other nodes", node);
     } else {
         reconciler_note(c, "node %u is drained and may be removed (0 replicas)", node);

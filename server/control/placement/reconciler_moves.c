@@ -2,12 +2,14 @@
  * cannot finish, and watches the progress of copies. reconciler_shard.c takes a move's steps. */
 #include <stdlib.h>
 
+#include "proto/crc32c.h"
 #include "server/control/placement/placement_impl.h"
+#include "server/control/reconciler_orders.h"
 #include "server/control/streams/stream_events.h"
 
 enum {
     LARGE_COPY_PERCENT = 5,
-    QUIET_PLAN_MS = 1000, /* between plans while nothing moves and the map does not change */
+    QUIET_PLAN_MS = 1000, /* at least, between plans while nothing moves */
     AVOID_MS = 300000     /* a shard is not copied again to a node where that failed */
 };
 
@@ -41,6 +43,7 @@ void placement_record_size(struct controller *c, struct actual_group *a,
         return;
     }
     if (r->raft_id == a->leader_raft_id) {
+        orders_observe_report(c, a);
         a->bytes = r->local_bytes;
         a->released_bytes = r->released_bytes;
         a->size_known = true;
@@ -180,30 +183,72 @@ struct planner_options moves_get_options(const struct controller *c)
                                     .spread = c->settings->rebalance || c->rec.balance_asked};
 }
 
-static void plan_and_move(struct controller *c, const struct cluster_map *map)
+static void plan_and_move(struct controller *c)
 {
     struct move_state *state = c->rec.moves;
-    const struct planner_cluster *p = placement_view_of_pass(c);
+    struct planner_cluster *p = placement_view_build(c, c->map);
+    totals_reset(c, c->map, p);
+    state->totals->moves_due = false;
+    state->totals->counts_due = true;
     struct planner_plan plan;
     planner_repair(p, moves_get_options(c), &plan);
     moves_summarize(c, p, &plan);
     for (size_t i = 0; i < plan.n_moves; i++) {
         carry_out(c, p, &plan.moves[i]);
     }
+    balance_run(c, p, &plan);
     planner_plan_free(&plan);
     uint64_t now = controller_now(c);
-    state->map_version = map->version;
+    unsigned pace = state->stats.blocked > 0 ? BLOCKED_SHARDS_PER_MS : QUIET_SHARDS_PER_MS;
     state->earliest_ms = now + p->n_shards / VIEW_SHARDS_PER_MS;
-    state->latest_ms = now + QUIET_PLAN_MS;
+    state->latest_ms = now + max_u64(QUIET_PLAN_MS, p->n_shards / pace);
+    placement_view_free(p);
 }
 
-void reconcile_moves(struct controller *c, const struct cluster_map *map)
+/* Returns a checksum of what the plans for all shards depend on. */
+static uint32_t sum_conditions(const struct controller *c)
 {
-    const struct move_state *state = c->rec.moves;
+    struct planner_cluster p;
+    placement_view_nodes(c, c->map, &p);
+    const uint64_t settings[] = {c->map->level, c->settings->rebalance, c->settings->replicas};
+    uint32_t sum = crc32c(0, settings, sizeof settings);
+    for (unsigned i = 0; i < p.n_nodes; i++) {
+        const struct planner_node *n = &p.nodes[i];
+        const struct map_node *listed = &c->map->nodes[i];
+        const uint8_t states[] = {(uint8_t)listed->state,
+                                  node_takes_replicas(c, listed),
+                                  n->zone,
+                                  n->up,
+                                  n->lost,
+                                  n->fit,
+                                  n->failing,
+                                  n->full,
+                                  n->leads,
+                                  n->slow,
+                                  n->settled};
+        sum = crc32c(sum, states, sizeof states);
+    }
+    return sum;
+}
+
+void reconcile_moves(struct controller *c)
+{
+    struct move_state *state = c->rec.moves;
     uint64_t now = controller_now(c);
-    bool due = state->stats.running > 0 || map->version != state->map_version;
-    if (now >= (due ? state->earliest_ms : state->latest_ms)) {
-        plan_and_move(c, map);
+    const struct placement_totals *totals = totals_follow(c, c->map);
+    uint32_t conditions = sum_conditions(c);
+    bool changed = totals == NULL || totals->moves_due || conditions != state->conditions ||
+                   state->stats.running > 0;
+    if (changed) {
+        balance_expect_change(c);
+    }
+    if (changed || now >= min_u64(state->latest_ms, c->rec.balance_ms)) {
+        if (now >= state->earliest_ms) {
+            plan_and_move(c);
+            state->conditions = conditions;
+        } else {
+            c->rec.stirred = true;
+        }
     }
     for (unsigned i = 0; i < state->n_notes; i++) {
         reconciler_note(c, "%s", state->notes[i]);
@@ -214,13 +259,10 @@ void placement_forget_plan(struct controller *c)
 {
     struct move_state *state = c->rec.moves;
     if (state != NULL) {
-        struct placement_stats counters = {.started = state->stats.started,
-                                           .cancelled = state->stats.cancelled};
-        *state = (struct move_state){.history = state->history,
-                                     .removal = state->removal,
-                                     .in_pass = state->in_pass,
-                                     .pending = state->pending,
-                                     .stats = counters};
+        moves_clear_summary(state);
+        totals_free(state->totals);
+        state->totals = NULL;
+        state->earliest_ms = state->latest_ms = state->loads_ms = 0;
     }
 }
 
@@ -228,6 +270,7 @@ void placement_close(struct controller *c)
 {
     if (c->rec.moves != NULL) {
         free(c->rec.moves->history);
+        totals_free(c->rec.moves->totals);
     }
     free(c->rec.moves);
     c->rec.moves = NULL;

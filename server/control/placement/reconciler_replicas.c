@@ -2,8 +2,7 @@
  * replicas are then added like any repair, and surplus ones leave here, one per shard at a time. */
 #include "raft/links.h"
 #include "server/control/placement/anchors.h"
-#include "server/control/placement/placement.h"
-#include "server/control/placement/placement_view.h"
+#include "server/control/placement/placement_impl.h"
 #include "server/control/placement/stream_replicas.h"
 #include "server/state/map/replica_count.h"
 
@@ -18,9 +17,11 @@ unsigned replicas_count_nodes_up(const struct controller *c, const struct cluste
 
 void reconcile_replica_counts(struct controller *c, const struct cluster_map *map)
 {
-    if (map->level < FEATURE_LEVEL_REPLICA_COUNT) {
+    struct placement_totals *totals = totals_follow(c, map);
+    if (map->level < FEATURE_LEVEL_REPLICA_COUNT || totals == NULL || !totals->counts_due) {
         return;
     }
+    totals->counts_due = false;
     unsigned nodes_up = replicas_count_nodes_up(c, map);
     bool may_shrink = replica_count_may_shrink(map, c->settings->replicas, nodes_up);
     for (unsigned i = 0; i < map->n_streams; i++) {
@@ -29,6 +30,7 @@ void reconcile_replica_counts(struct controller *c, const struct cluster_map *ma
         if (target == s->replicas || s->status == STREAM_DELETING) {
             continue;
         }
+        totals->counts_due = true;
         struct controller_entry e = {.kind = CONTROLLER_STREAM_REPLICAS, .replicas = target};
         memcpy(e.stream_id, s->id, sizeof e.stream_id);
         if (!reconciler_propose(c, &e)) {

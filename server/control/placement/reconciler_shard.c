@@ -179,6 +179,19 @@ static bool being_replaced(const struct map_shard *s, const struct map_replica *
     return false;
 }
 
+/* Charges the copy to its node, if that is below the budget for repairs. */
+static bool admit_renewal(struct controller *c, const struct actual_group *a,
+                          const struct map_replica *r)
+{
+    const struct map_node *n = cluster_map_node(c->map, r->node);
+    uint32_t *used = n != NULL ? &c->rec.moves->additions_mib[n - c->map->nodes] : NULL;
+    if (used == NULL || *used >= PLANNER_REPAIR_BUDGET_MIB) {
+        return false;
+    }
+    *used += planner_copy_cost_mib(a->bytes);
+    return true;
+}
+
 /* Lets a replica whose log is lost join again on its node. Returns true if a step was taken. */
 static bool renew_lost_replica(struct controller *c, const struct map_shard *s,
                                const struct actual_group *a)
@@ -187,8 +200,7 @@ static bool renew_lost_replica(struct controller *c, const struct map_shard *s,
         const struct map_replica *r = &s->replicas[i];
         /* One that was lost while it joined is among the additions, and would wait for itself. */
         if (!r->leaving && is_lost(a, r) && !being_replaced(s, r) &&
-            (r->joining || c->rec.moves->additions < PLANNER_COPIES_MAX)) {
-            c->rec.moves->additions++;
+            (r->joining || admit_renewal(c, a, r))) {
             propose_replica(c, s, REPLICA_OP_REPLACE, r, r->node);
             return true;
         }

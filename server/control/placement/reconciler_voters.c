@@ -82,12 +82,13 @@ static void describe_members(const struct controller *c, const struct cluster_ma
 
 /* A draining node normally counts as one that may return, which keeps the number of voters. Drained
  * nodes may be stopped, though, so the group shrinks if its majority depends on them. */
-static void release_drained_voters(const struct cluster_map *map, const struct planner_cluster *p,
+static void release_drained_voters(const struct controller *c, const struct cluster_map *map,
+                                   const struct planner_cluster *p,
                                    struct controller_members *members)
 {
     for (unsigned i = 0; i < p->n_nodes; i++) {
         members->voters.members &=
-            drain_is_empty(map, p->nodes[i].id) ? ~planner_bit(i) : UINT64_MAX;
+            drain_is_empty(c, map, p->nodes[i].id) ? ~planner_bit(i) : UINT64_MAX;
     }
 }
 
@@ -114,8 +115,8 @@ void reconcile_voters(struct controller *c, const struct cluster_map *map,
     struct controller_members members;
     placement_view_nodes(c, map, &p);
     describe_members(c, map, &p, peers, n_peers, &members);
-    if (drain_holds_majority(map, peers, n_peers)) {
-        release_drained_voters(map, &p, &members);
+    if (drain_holds_majority(c, map, peers, n_peers)) {
+        release_drained_voters(c, map, &p, &members);
     }
     uint64_t wanted = planner_choose_voters(&p, &members.voters);
     unsigned self = members.voters.leader;

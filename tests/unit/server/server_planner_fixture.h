@@ -154,6 +154,14 @@ static inline struct planner_cluster *prepare(struct model *m)
         n->stored = bytes_on(m, i, false);
         n->available = m->disks[i] - min_u64(m->disks[i], n->stored);
     }
+    for (struct planner_shard *s = m->shards; s < m->shards + m->p.n_shards; s++) {
+        s->sender = s->leader;
+        for (unsigned i = 0; i < s->n_replicas; i++) {
+            if (s->sender == PLANNER_NONE || !m->p.nodes[s->sender].up) {
+                s->sender = s->replicas[i].node;
+            }
+        }
+    }
     planner_prepare(&m->p);
     return &m->p;
 }
@@ -190,7 +198,7 @@ static inline unsigned all_pairs_in_zones(const struct model *m)
 }
 
 /* Returns the current plan. It stays valid until the next call. */
-static inline const struct planner_plan *plan_with(struct model *m, struct planner_options options)
+static inline struct planner_plan *plan_with(struct model *m, struct planner_options options)
 {
     static struct planner_plan plan;
     planner_plan_free(&plan);
@@ -198,7 +206,7 @@ static inline const struct planner_plan *plan_with(struct model *m, struct plann
     return &plan;
 }
 
-static inline const struct planner_plan *plan_of(struct model *m)
+static inline struct planner_plan *plan_of(struct model *m)
 {
     return plan_with(m, ALL_OPTIONS);
 }

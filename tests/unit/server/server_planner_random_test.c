@@ -142,14 +142,67 @@ static void cancel_move(struct run *r, const struct planner_move *move)
     }
 }
 
+/* Checks that each copy starts while its nodes are below the limit. */
+static void check_budgets(const struct model *m, const struct planner_plan *plan, size_t first,
+                          uint32_t limit_mib)
+{
+    uint32_t sent[NODES_MAX] = {0}, received[NODES_MAX] = {0};
+    for (size_t i = 0; i < plan->n_moves; i++) {
+        const struct planner_move *move = &plan->moves[i];
+        const struct planner_shard *s = &m->shards[move->shard];
+        if (move->status == PLANNER_START && i >= first) {
+            assert_true(sent[s->sender] < limit_mib && received[move->to] < limit_mib);
+        }
+        if (move->status == PLANNER_START || move->status == PLANNER_RUNNING) {
+            sent[s->sender] += planner_copy_cost_mib(s->bytes);
+            received[move->to] += planner_copy_cost_mib(s->bytes);
+        }
+    }
+}
+
+/* Returns the number of leaders that have moved. */
+static size_t balance_leaders(struct model *m)
+{
+    struct planner_plan plan = {0};
+    static struct planner_shard shards[MODEL_SHARDS];
+    struct planner_cluster p = *prepare(m);
+    p.shards = memcpy(shards, m->shards, p.n_shards * sizeof *shards);
+    planner_balance_leaders(&p, &plan);
+    size_t n = plan.n_moves;
+    for (const struct planner_move *move = plan.moves; n > 0 && move < plan.moves + n; move++) {
+        assert_true(m->p.nodes[move->to].leads && !m->shards[move->shard].pinned);
+        planner_apply(&m->p, move);
+    }
+    planner_plan_free(&plan);
+    return n;
+}
+
+/* Returns the number of copies that have started. */
+static size_t balance_replicas(struct run *r)
+{
+    struct planner_plan *plan = plan_with(r->m, r->options);
+    if (count_moves(plan, PLANNER_START, PLANNER_NO_CAUSE) > 0) {
+        return 0;
+    }
+    static struct planner_shard shards[MODEL_SHARDS];
+    struct planner_cluster p = r->m->p;
+    p.shards = memcpy(shards, r->m->shards, p.n_shards * sizeof *shards);
+    const size_t first = plan->n_moves;
+    planner_balance_replicas(&p, plan);
+    check_budgets(r->m, plan, first, PLANNER_BALANCE_BUDGET_MIB);
+    for (size_t i = first; i < plan->n_moves; i++) {
+        start_move(r, &plan->moves[i]);
+    }
+    return plan->n_moves - first;
+}
+
 /* Takes one round as the controller does. Returns false if there is nothing left to do. */
 static bool run_round(struct run *r)
 {
     struct model *m = r->m;
     const struct planner_plan *plan = plan_with(m, r->options);
     unsigned running = count_moves(plan, PLANNER_RUNNING, PLANNER_NO_CAUSE);
-    unsigned starting = count_moves(plan, PLANNER_START, PLANNER_NO_CAUSE);
-    assert_true(starting == 0 || running + starting <= PLANNER_COPIES_MAX);
+    check_budgets(m, plan, 0, PLANNER_REPAIR_BUDGET_MIB);
     unsigned active = 0;
     for (size_t i = 0; i < plan->n_moves; i++) { /* cancellations come first */
         const struct planner_move *move = &plan->moves[i];
@@ -162,18 +215,9 @@ static bool run_round(struct run *r)
             finish_move(&m->shards[move->shard], move);
         }
     }
-    struct planner_move move;
-    if (planner_balance_leader(prepare(m), &move)) {
-        assert_true(m->p.nodes[move.to].leads && !m->shards[move.shard].pinned);
-        planner_apply(&m->p, &move);
-        return true;
-    }
-    if (active == running && running < PLANNER_BALANCE_MOVES_MAX &&
-        planner_balance_replica(&m->p, &move)) {
-        start_move(r, &move);
-        return true;
-    }
-    return active > 0;
+    size_t balancing = balance_leaders(m);
+    balancing += active == running ? balance_replicas(r) : 0;
+    return active + balancing > 0;
 }
 
 /* Whatever remains blocked for lack of space fits on no node that could take it. */
@@ -279,26 +323,78 @@ static void voters_end_up_spread_as_far_as_possible(void **state)
     }
 }
 
-static void the_largest_cluster_is_placed_and_repaired(void **state)
+enum { AT_ONCE = 10000 };
+
+static struct planner_cluster *place_shards(struct model *m, unsigned shards, unsigned per_stream,
+                                            uint64_t bytes)
 {
-    (void)state;
-    enum { AT_ONCE = 10000 };
-    struct model *m = new_model("");
-    for (unsigned i = 0; i < NODES_MAX; i++) {
-        add_nodes(m, (char[]){(char)('a' + i % 4), '\0'});
-    }
     static uint32_t nodes[AT_ONCE * 3];
     struct planner_cluster *p = prepare(m);
-    while (p->n_shards < MODEL_SHARDS) {
-        assert_true(planner_place(p, AT_ONCE, 3, p->n_shards, nodes));
-        for (unsigned i = 0; i < AT_ONCE * 3; i++) {
+    while (p->n_shards < shards) {
+        assert_true(planner_place(p, per_stream, 3, p->n_shards, nodes));
+        for (unsigned i = 0; i < per_stream * 3; i++) {
             struct planner_shard *s =
-                i % 3 == 0 ? add_shard(m, "", GIB / 64) : &m->shards[p->n_shards - 1];
+                i % 3 == 0 ? add_shard(m, "", bytes) : &m->shards[p->n_shards - 1];
             add_replica(s, nodes[i] - 1);
+            s->stream = (p->n_shards - 1) / per_stream;
             s->wanted = 3;
             s->leader = s->replicas[0].node;
         }
     }
+    return p;
+}
+
+/* Adds a node to an even cluster. Every copy must go to it, and be needed for its share. */
+static void check_expansion(unsigned nodes, unsigned shards, unsigned per_stream, bool one_lost)
+{
+    struct run r = {.m = new_model(""), .options = ALL_OPTIONS};
+    struct model *m = r.m;
+    for (unsigned i = 0; i < nodes; i++) {
+        add_nodes(m, "-");
+    }
+    place_shards(m, shards, per_stream, 0);
+    if (one_lost) {
+        set_lost(&m->p.nodes[0]);
+        repair_all(m);
+    }
+    add_nodes(m, "-");
+    unsigned copies = 0, rounds = 0, leaders = 0;
+    for (size_t n; (n = balance_replicas(&r)) > 0; copies += (unsigned)n, rounds++) {
+        const struct planner_plan *plan = plan_of(m);
+        assert_int_equal(count_moves(plan, PLANNER_RUNNING, PLANNER_NO_CAUSE), n);
+        for (size_t i = 0; i < n; i++) {
+            assert_int_equal(plan->moves[i].to, nodes);
+            finish_move(&m->shards[plan->moves[i].shard], &plan->moves[i]);
+        }
+    }
+    unsigned up = nodes + 1 - one_lost, share = 3 * shards / up;
+    assert_in_range(copies, share * 94 / 100, share);
+    assert_in_range(rounds, 1, copies / (PLANNER_BALANCE_BUDGET_MIB / PLANNER_COPY_MIN_MIB) + 4);
+    for (size_t n; (n = balance_leaders(m)) > 0;) {
+        leaders += (unsigned)n;
+        assert_in_range(leaders, 0, 2 * shards / up);
+    }
+    assert_in_range(m->p.totals[nodes].leaders, shards / up - 1, shards / up + 1);
+}
+
+static void a_new_node_gets_its_share_by_the_fewest_moves(void **state)
+{
+    (void)state;
+    check_expansion(3, 400, 50, false);
+    check_expansion(3, 4000, 1, false);
+    check_expansion(3, 4000, 4000, false);
+    check_expansion(10, 4000, 100, true);
+    check_expansion(21, 4000, 2, false);
+}
+
+static void the_largest_cluster_is_placed_and_repaired(void **state)
+{
+    (void)state;
+    struct model *m = new_model("");
+    for (unsigned i = 0; i < NODES_MAX; i++) {
+        add_nodes(m, (char[]){(char)('a' + i % 4), '\0'});
+    }
+    struct planner_cluster *p = place_shards(m, MODEL_SHARDS, AT_ONCE, GIB / 64);
     struct planner_move move;
     assert_int_equal(all_pairs_in_zones(m), 0);
     assert_int_equal(plan_of(m)->n_moves, 0);
@@ -315,6 +411,7 @@ int main(void)
         cmocka_unit_test(any_cluster_comes_to_rest_after_faults),
         cmocka_unit_test(a_healthy_cluster_comes_to_rest_with_no_worse_spread),
         cmocka_unit_test(voters_end_up_spread_as_far_as_possible),
+        cmocka_unit_test(a_new_node_gets_its_share_by_the_fewest_moves),
         cmocka_unit_test(the_largest_cluster_is_placed_and_repaired),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

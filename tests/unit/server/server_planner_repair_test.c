@@ -139,18 +139,49 @@ static void replicas_of_unknown_size_are_copied_one_at_a_time(void **state)
     assert_int_equal(count_moves(plan_of(m), PLANNER_QUEUED, PLANNER_NO_CAUSE), 3);
 }
 
+enum { LARGE_REPAIRS = PLANNER_REPAIR_BUDGET_MIB / PLANNER_COPY_MAX_MIB };
+
+static void each_node_has_its_own_budgets(void **state)
+{
+    (void)state;
+    struct model *m = new_model("abcabc"); /* a zone's other node is the only good target */
+    add_shards(m, 20, "201", GIB);
+    set_lost(&m->p.nodes[0]);
+    assert_int_equal(count_moves(plan_of(m), PLANNER_START, PLANNER_NO_CAUSE), LARGE_REPAIRS);
+    add_shards(m, 20, "405", GIB); /* another sender, but the same target */
+    assert_int_equal(count_moves(plan_of(m), PLANNER_START, PLANNER_NO_CAUSE), LARGE_REPAIRS);
+
+    m = new_model("-------");
+    add_shards(m, 40, "102", GIB); /* many targets, but one sender */
+    set_lost(&m->p.nodes[0]);
+    assert_int_equal(count_moves(plan_of(m), PLANNER_START, PLANNER_NO_CAUSE), LARGE_REPAIRS);
+    add_shards(m, 40, "201", GIB);
+    assert_int_equal(count_moves(plan_of(m), PLANNER_START, PLANNER_NO_CAUSE), 2 * LARGE_REPAIRS);
+}
+
+static void copies_that_could_overfill_a_disk_take_turns(void **state)
+{
+    (void)state;
+    struct model *m = new_model("----");
+    m->disks[3] = 10 * GIB;
+    add_shards(m, 8, "012", GIB);
+    set_lost(&m->p.nodes[0]);
+    assert_int_equal(count_moves(plan_of(m), PLANNER_START, PLANNER_NO_CAUSE), 6);
+    assert_int_equal(repair_all(m), 8);
+}
+
 static void copies_that_cannot_proceed_take_no_slot(void **state)
 {
     (void)state;
     struct model *m = new_model("----");
-    for (unsigned i = 0; i < 2 * PLANNER_COPIES_MAX; i++) {
+    for (unsigned i = 0; i < 2 * LARGE_REPAIRS; i++) {
         struct planner_shard *s = add_shard(m, "012", GIB);
         begin_copy(s, 0, 3)->stuck = true;
         s->led = i % 2 == 0;
     }
-    add_shards(m, PLANNER_COPIES_MAX + 1, "012", GIB);
+    add_shards(m, LARGE_REPAIRS + 1, "012", GIB);
     set_lost(&m->p.nodes[0]);
-    assert_int_equal(count_moves(plan_of(m), PLANNER_START, PLANNER_NO_CAUSE), PLANNER_COPIES_MAX);
+    assert_int_equal(count_moves(plan_of(m), PLANNER_START, PLANNER_NO_CAUSE), LARGE_REPAIRS);
 }
 
 static void a_repair_does_not_wait_for_the_large_copies_of_a_drain(void **state)
@@ -169,12 +200,13 @@ static void a_repair_does_not_wait_for_the_large_copies_of_a_drain(void **state)
     }
     assert_int_equal(count_moves(plan_of(m), PLANNER_START, PLANNER_NO_CAUSE), 0);
     set_lost(&m->p.nodes[5]);
-    assert_int_equal(count_moves(plan_of(m), PLANNER_START, PLANNER_NO_CAUSE), 2);
+    assert_int_equal(count_moves(plan_of(m), PLANNER_START, PLANNER_NO_CAUSE), 3);
 
     m = new_model("----");
-    add_shards(m, 10, "012", GIB / 100);
+    add_shards(m, 100, "012", 0);
     set_draining(&m->p.nodes[0]);
-    assert_int_equal(count_moves(plan_of(m), PLANNER_START, PLANNER_NO_CAUSE), PLANNER_COPIES_MAX);
+    assert_int_equal(count_moves(plan_of(m), PLANNER_START, PLANNER_NO_CAUSE),
+                     PLANNER_DRAIN_BUDGET_MIB / PLANNER_COPY_MIN_MIB);
 }
 
 /* ---- zone spread ---- */
@@ -366,6 +398,8 @@ int main(void)
         cmocka_unit_test(a_drain_waits_rather_than_crowd_a_zone),
         cmocka_unit_test(the_estimate_distinguishes_missing_nodes_from_missing_space),
         cmocka_unit_test(replicas_of_unknown_size_are_copied_one_at_a_time),
+        cmocka_unit_test(each_node_has_its_own_budgets),
+        cmocka_unit_test(copies_that_could_overfill_a_disk_take_turns),
         cmocka_unit_test(copies_that_cannot_proceed_take_no_slot),
         cmocka_unit_test(a_repair_does_not_wait_for_the_large_copies_of_a_drain),
         cmocka_unit_test(a_third_zone_gets_a_replica_of_each_shard),

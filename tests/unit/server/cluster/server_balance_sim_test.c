@@ -80,14 +80,16 @@ static struct node_shares count_shares(const struct world *w)
     return x;
 }
 
-/* Runs until nothing has moved for 30 s. Checks that at most two replicas move at a time. */
+/* Runs until nothing has moved for 30 s. Checks that no shard moves twice at a time.
+ * server_moves_sim_test.c checks the budgets, which these few shards do not reach. */
 static void await_stable(struct world *w)
 {
     struct node_shares last = count_shares(w);
     for (unsigned quiet = 0; quiet < 300; quiet++) {
         run_ms(w, 100);
         struct node_shares x = count_shares(w);
-        CHECK(x.changing <= 2);
+        CHECK(x.replicas[0] + x.replicas[1] + x.replicas[2] + x.replicas[3] <=
+              3 * SHARDS + x.changing);
         quiet = x.changing > 0 || memcmp(&last, &x, sizeof x) != 0 ? 0 : quiet;
         last = x;
         CHECK(now_ms(w) < 600000);
