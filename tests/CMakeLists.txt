@@ -66,7 +66,7 @@ target_link_libraries(bench-avro PRIVATE sluice_formats avro)
 # The large cluster of tests/bench/large.
 add_executable(sluice-large EXCLUDE_FROM_ALL bench/large.c)
 set_target_properties(sluice-large PROPERTIES RUNTIME_OUTPUT_DIRECTORY ${CMAKE_BINARY_DIR})
-target_compile_definitions(sluice-large PRIVATE CLUSTER_NODES=60)
+target_compile_definitions(sluice-large PRIVATE CLUSTER_NODES=61)
 target_link_libraries(sluice-large PRIVATE sluice_fixture sluice_tested PkgConfig::CMOCKA)
 
 if(EXISTS ${CMAKE_CURRENT_SOURCE_DIR}/aws/CMakeLists.txt)
