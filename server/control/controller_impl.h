@@ -140,6 +140,7 @@ struct reconciler {
     uint64_t quotas_ms;                           /* when stored bytes are summed next */
     bool sizes_changed;                           /* a report or a map came since they were */
     uint64_t steps;                               /* notes, entries and orders ever attempted */
+    uint64_t visited_shards;                      /* by all passes */
     struct agenda *agenda;                        /* reconciler_agenda.c; may be NULL */
     struct id_table events;                       /* stream_events.h */
     struct planner_cluster *view;                         /* placement_view_of_pass(); may be NULL */

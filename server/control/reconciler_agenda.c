@@ -270,6 +270,7 @@ uint64_t agenda_run(struct controller *c, struct cluster_map *map, agenda_step *
         }
     }
     free(x.positions);
+    c->rec.visited_shards += shards;
     struct agenda *a = get_agenda(c);
     cluster_map_unref(a->map);
     a->map = cluster_map_ref(map);
