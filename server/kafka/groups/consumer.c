@@ -110,15 +110,35 @@ static bool has_owners(const struct kafka_group_topic *topic)
     return false;
 }
 
+/* The members that subscribe to a stream. A group's are sorted like the map's streams. */
+struct subscribers {
+    const struct map_stream *stream;
+    struct kafka_group_list members;
+};
+
+static int compare_stream(const void *key, const void *element)
+{
+    const struct map_stream *other = ((const struct subscribers *)element)->stream;
+    return map_stream_compare(key, other->account, other->name);
+}
+
 static void add_subscriber(const struct kafka_groups *t, struct kafka_group_list *by_stream,
                            struct kafka_member *m, const struct kafka_topic_names *topics)
 {
     for (size_t i = 0; i < topics->n; i++) {
         const struct map_stream *s = kafka_groups_topic(t, topics->names[i]);
-        struct kafka_group_list *list =
-            s != NULL ? &by_stream[cluster_map_position(t->map, s)] : NULL;
-        if (list != NULL && (list->n == 0 || list->at[list->n - 1] != m)) {
-            kafka_group_list_append(list, m);
+        if (s == NULL) {
+            continue;
+        }
+        size_t index;
+        struct subscribers *x = kafka_group_list_search(by_stream, s, compare_stream, &index);
+        if (x == NULL) {
+            x = xcalloc(1, sizeof *x);
+            x->stream = s;
+            kafka_group_list_insert(by_stream, index, x);
+        }
+        if (x->members.n == 0 || x->members.at[x->members.n - 1] != m) {
+            kafka_group_list_append(&x->members, m);
         }
     }
 }
@@ -131,7 +151,9 @@ static size_t retire_topics(struct kafka_group *g, const struct kafka_group_list
     for (size_t i = g->topics.n; i-- > 0;) {
         struct kafka_group_topic *topic = g->topics.at[i];
         const struct map_stream *s = cluster_map_stream_by_id(map, topic->id);
-        bool subscribed = s != NULL && by_stream[cluster_map_position(map, s)].n > 0;
+        size_t index;
+        bool subscribed =
+            s != NULL && kafka_group_list_search(by_stream, s, compare_stream, &index) != NULL;
         g->subscriptions_changed |= subscribed != topic->subscribed;
         topic->subscribed = subscribed;
         for (uint32_t k = 0; !subscribed && k < topic->n_partitions; k++) {
@@ -166,22 +188,17 @@ static struct kafka_group_topic *extend_topic(struct kafka_group *g, const struc
     return topic;
 }
 
-/* `by_stream` has the subscribers of each stream of the map. */
-static bool update_topics(struct kafka_group *g, struct kafka_group_list *by_stream)
+static bool update_topics(struct kafka_group *g, const struct kafka_group_list *by_stream)
 {
-    const struct cluster_map *map = g->table->map;
-    struct kafka_subscribed_topic *topics = xcalloc(map->n_streams + 1, sizeof *topics);
+    struct kafka_subscribed_topic *topics = xcalloc(by_stream->n + 1, sizeof *topics);
     size_t n = 0, partitions = retire_topics(g, by_stream);
     bool complete = true;
-    for (unsigned i = 0; i < map->n_streams; i++) {
-        if (by_stream[i].n == 0) {
-            continue;
-        }
-        struct kafka_group_topic *topic = extend_topic(g, cluster_map_at(map, i), &partitions);
-        complete &=
-            (topic != NULL ? topic->n_partitions : 0) >= cluster_map_at(map, i)->n_partitions;
+    for (size_t i = 0; i < by_stream->n; i++) {
+        struct subscribers *x = by_stream->at[i];
+        struct kafka_group_topic *topic = extend_topic(g, x->stream, &partitions);
+        complete &= (topic != NULL ? topic->n_partitions : 0) >= x->stream->n_partitions;
         if (topic != NULL) {
-            topics[n++] = (struct kafka_subscribed_topic){topic, &by_stream[i]};
+            topics[n++] = (struct kafka_subscribed_topic){topic, &x->members};
         }
     }
     if (g->subscriptions_changed) {
@@ -201,18 +218,19 @@ bool kafka_consumer_update_target(struct kafka_group *g)
     if (!g->subscriptions_changed && g->topics_map_version == map->version) {
         return true;
     }
-    struct kafka_group_list *by_stream = xcalloc(map->n_streams + 1, sizeof *by_stream);
+    struct kafka_group_list by_stream = {0};
     for (size_t i = 0; i < g->members.n; i++) {
         struct kafka_member *m = g->members.at[i];
-        add_subscriber(g->table, by_stream, m, &m->profile.topics);
-        add_subscriber(g->table, by_stream, m, &m->profile.matched);
+        add_subscriber(g->table, &by_stream, m, &m->profile.topics);
+        add_subscriber(g->table, &by_stream, m, &m->profile.matched);
     }
-    bool complete = update_topics(g, by_stream);
+    bool complete = update_topics(g, &by_stream);
     g->topics_map_version = complete ? map->version : 0;
-    for (unsigned i = 0; i < map->n_streams; i++) {
-        free(by_stream[i].at);
+    for (size_t i = 0; i < by_stream.n; i++) {
+        free(((struct subscribers *)by_stream.at[i])->members.at);
+        free(by_stream.at[i]);
     }
-    free(by_stream);
+    free(by_stream.at);
     return complete;
 }
 

@@ -151,7 +151,8 @@ const struct map_stream *map_internal_locked_source(const struct cluster_map *m,
                                                     const struct map_stream *s)
 {
     const struct internal_kind *kind = internal_stream_find(s->name, NULL);
-    bool possible = false;
+    /* The search for a job's sources is slow, and usually unnecessary. */
+    bool possible = kind != NULL && kind->type == INTERNAL_COMPACTED_COPY;
     for (unsigned i = 0; kind != NULL && kind->derived && !possible && i < m->n_streams; i++) {
         possible = has_unusable_key(m, cluster_map_at(m, i));
     }
