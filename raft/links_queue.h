@@ -2,8 +2,8 @@
  *
  * They leave in the order of their arrival. Once that queue stands, or holds data for a replica
  * that catches up, the short records of a group that has nothing in it take an express queue. Busy
- * shards and copies that fill a link thus do not hold up the controller, a new leader's first entry,
- * or a shard with few puts. */
+ * shards and copies that fill a link thus do not hold up the controller, a new leader's first
+ * entry, or a shard with few puts. */
 #ifndef SLUICE_LINKS_QUEUE_H
 #define SLUICE_LINKS_QUEUE_H
 

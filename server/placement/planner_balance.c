@@ -147,6 +147,10 @@ struct replica_search {
     /* Targets at least as good as any of the cluster, and of each zone. A replica that is not worth
      * moving there needs no search. */
     struct planner_level ideal, ideal_of_zone[NODES_MAX];
+    /* The targets of competitive moves so far, and one as good as any other. After an expansion, it
+     * spares each replica the comparison with all old nodes. */
+    uint64_t favorites;
+    struct planner_level ideal_of_others;
     int of_stream[NODES_MAX]; /* each node's replicas of the current stream */
     double top_gain;          /* 0 until a move is found */
     double gain;              /* of `move` */
@@ -169,6 +173,15 @@ static struct planner_level find_ideal_target(const struct replica_search *x, ui
         first = false;
     }
     return ideal;
+}
+
+static void find_ideal_targets(struct replica_search *x)
+{
+    x->ideal = find_ideal_target(x, x->sets.takers);
+    x->ideal_of_others = find_ideal_target(x, x->sets.takers & ~x->favorites);
+    for (unsigned zone = 0; zone < NODES_MAX; zone++) {
+        x->ideal_of_zone[zone] = find_ideal_target(x, x->sets.takers & x->p->zones[zone]);
+    }
 }
 
 /* Counts the replicas of a stream if `first` is its first shard. */
@@ -197,6 +210,13 @@ static void keep_if_better(struct replica_search *x, struct planner_move move, d
     const struct planner_shard *s = &x->p->shards[move.shard];
     int preference = 2 * (x->of_stream[move.from] - x->of_stream[move.to]);
     preference += s->leader != move.from;
+    if (gain > x->top_gain / SIMILAR) {
+        x->favorites = 0;
+    }
+    if ((x->favorites & planner_bit(move.to)) == 0) {
+        x->favorites |= planner_bit(move.to);
+        x->ideal_of_others = find_ideal_target(x, x->sets.takers & ~x->favorites);
+    }
     x->top_gain = gain > x->top_gain ? gain : x->top_gain;
     if (!is_competitive(x, x->gain) || preference > x->preference ||
         (preference == x->preference && gain > x->gain)) {
@@ -225,7 +245,8 @@ static void consider_source(struct replica_search *x, uint32_t shard, uint64_t h
     if (!is_competitive(x, budget - planner_sum(planner_cost_to_add(&x->scale, ideal, s)))) {
         return;
     }
-    FOR_EACH_NODE(to, targets) {
+    double elsewhere = planner_sum(planner_cost_to_add(&x->scale, &x->ideal_of_others, s));
+    FOR_EACH_NODE(to, is_competitive(x, budget - elsewhere) ? targets : targets & x->favorites) {
         struct planner_cost cost = planner_cost_to_add(&x->scale, &x->levels[to], s);
         double net = budget - planner_sum(cost);
         if (is_competitive(x, net) && (p->nodes[to].unreachable & others) == 0 &&
@@ -262,10 +283,7 @@ static bool search_replicas(const struct planner_cluster *p, struct replica_sear
         x->levels[i] = planner_get_level(p, &x->scale, i);
         x->sets.takers &= p->nodes[i].slow ? ~planner_bit(i) : UINT64_MAX;
     }
-    x->ideal = find_ideal_target(x, x->sets.takers);
-    for (unsigned zone = 0; zone < NODES_MAX; zone++) {
-        x->ideal_of_zone[zone] = find_ideal_target(x, x->sets.takers & p->zones[zone]);
-    }
+    find_ideal_targets(x);
     for (uint32_t i = 0; i < p->n_shards; i++) {
         count_stream(x, i);
         consider_shard(x, i);
@@ -304,6 +322,7 @@ static void start_copy(struct planner_cluster *p, struct planner_plan *plan,
     x->levels[move->to] = planner_get_level(p, &x->scale, move->to);
     if (plan->budget.receiving_mib[move->to] >= PLANNER_BALANCE_BUDGET_MIB) {
         x->sets.takers &= ~planner_bit(move->to);
+        find_ideal_targets(x);
     }
 }
 
@@ -318,7 +337,7 @@ void planner_balance_replicas(struct planner_cluster *p, struct planner_plan *pl
         const int preference = x.preference - (x.preference > 0 ? x.preference / 4 : 0);
         const unsigned target = x.move.to;
         start_copy(p, plan, &x);
-        for (uint32_t i = 0; i < p->n_shards; i++) {
+        for (uint32_t i = 0; i < p->n_shards && (x.favorites & x.sets.takers) != 0; i++) {
             count_stream(&x, i);
             x.top_gain = top_gain;
             x.gain = 0;

@@ -13,7 +13,8 @@ struct planner_cluster *placement_view_build(const struct controller *c,
 void placement_view_free(struct planner_cluster *p);
 
 /* Returns the nodes and totals, without shards, that the steps of the current pass of the
- * reconciler share, so that each sees the choices of the others. It is valid until the pass ends. */
+ * reconciler share, so that each sees the choices of the others. It is valid until the pass
+ * ends. */
 struct planner_cluster *placement_view_of_pass(struct controller *c);
 /* Describes one shard, for planner_choose_addition() and planner_choose_drop(). */
 void placement_view_shard(const struct controller *c, const struct planner_cluster *p,

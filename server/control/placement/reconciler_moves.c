@@ -242,13 +242,10 @@ void reconcile_moves(struct controller *c)
     if (changed) {
         balance_expect_change(c);
     }
-    if (changed || now >= min_u64(state->latest_ms, c->rec.balance_ms)) {
-        if (now >= state->earliest_ms) {
-            plan_and_move(c);
-            state->conditions = conditions;
-        } else {
-            c->rec.stirred = true;
-        }
+    bool due = changed || now >= min_u64(state->latest_ms, c->rec.balance_ms);
+    if (due && now >= state->earliest_ms) {
+        plan_and_move(c);
+        state->conditions = conditions;
     }
     for (unsigned i = 0; i < state->n_notes; i++) {
         reconciler_note(c, "%s", state->notes[i]);
