@@ -176,7 +176,7 @@ static void publish_hints(struct controller *c, struct leader_hints **published,
     }
 }
 
-/* Returns true if a shard's hints change only with its stream, its reports or the received hints. */
+/* Returns false if the hints of any shard may have changed. */
 static bool has_same_basis(const struct controller *c)
 {
     const struct cluster_map *earlier = c->hints_map;

@@ -300,7 +300,7 @@ void lane_sweep(struct lane *l)
     }
     for (struct shard *s = LIST_FIRST(&w->watched), *next; s != NULL; s = next) {
         next = LIST_NEXT(s, walks.others_watched);
-        if (!s->walks.is_active && !s->stirred && s->walks.is_settled) {
+        if (!s->walks.is_active && s->walks.is_settled) {
             shard_unwatch(s);
         }
         s->walks.is_active = false;

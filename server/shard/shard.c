@@ -502,7 +502,6 @@ void shard_stir(struct shard *s)
 {
     if (!s->stirred && s->phase == SHARD_RUNNING) {
         s->stirred = true;
-        shard_watch(s);
         LIST_INSERT_HEAD(&s->lane->stirred, s, others_stirred);
         s->rate_from_ms = env_now_ms(s->lane->env);
     }
@@ -513,6 +512,7 @@ bool shard_tick(struct shard *s)
     if (s->phase != SHARD_RUNNING) {
         return false;
     }
+    shard_watch(s);
     if (!s->caught_up) {
         check_caught_up(s);
     }
