@@ -116,7 +116,8 @@ enum sluice_error {
     X(STORE_MOVING, 8, IN_USE, "The store's copy at the new location is still being verified.") \
     X(NODES_ONLY, 9, REFUSED, "The node accepts this request only from nodes, or does not know it.") \
     X(FOUND_AT_RESTORE, 10, OK, "In a store's description: a restore found this damage.") \
-    X(LOSSES_UNKNOWN, 11, OK, "In a store's description: only this node knows a restore's losses.")
+    X(LOSSES_UNKNOWN, 11, OK, "In a store's description: only this node knows a restore's losses.") \
+    X(METADATA_FULL, 12, LIMIT, "The cluster's space for tags, policies and columns is used up.")
 
 enum sluice_reason {
     SLUICE_REASON_NONE = 0, /* there is no error, or it did not come from a node */

@@ -141,6 +141,7 @@ enum {
 
     FEATURE_LEVEL_CONNECTION_GRANTS = 17,
     FEATURE_LEVEL_KEY_CREATORS = 17,
+    FEATURE_LEVEL_LARGE_CLUSTERS = 17,  /* see cluster_limits.h */
     FEATURE_LEVEL_NEAR_BOUNDARIES = 17, /* see reshard_is_even() */
     /* Groups store when they began to read a topic, and their coordinators serve ListOffsets. */
     FEATURE_LEVEL_KAFKA_GROUP_STARTS = 17,

@@ -182,6 +182,13 @@ void fair_pool_release(struct fair_pool *pool, struct fair_share *share, uint64_
     }
 }
 
+void fair_pool_release_from(struct fair_pool *pool, const struct tenant *tenant, uint64_t n)
+{
+    struct fair_share *share =
+        tenant->user != NULL ? find_share(pool, tenant->account, tenant->user) : NULL;
+    fair_pool_release(pool, share, n);
+}
+
 void fair_pool_clear(struct fair_pool *pool)
 {
     for (size_t i = 0; pool->used > 0 && i < pool->shares.cap; i++) {

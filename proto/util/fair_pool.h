@@ -89,6 +89,8 @@ static inline void fair_pool_grow(struct fair_pool *pool, struct fair_share *sha
 }
 /* Releases all or part of what fair_pool_take() counted. `share` is its result. */
 void fair_pool_release(struct fair_pool *pool, struct fair_share *share, uint64_t n);
+/* Releases what was counted for the tenant, for an owner that does not keep the share. */
+void fair_pool_release_from(struct fair_pool *pool, const struct tenant *tenant, uint64_t n);
 /* Releases everything, for a pool that is recounted or that limits a rate. */
 void fair_pool_clear(struct fair_pool *pool);
 /* Returns the share of the user who holds most, or NULL if no user holds anything. */

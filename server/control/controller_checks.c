@@ -61,7 +61,7 @@ static bool retention_ok(uint32_t hours) { return hours == 0 || (hours >= 24 && 
 int check_tags(Sluice__Tag *const *tags, size_t n, const char **why)
 {
     if (n > TAGS_MAX) {
-        *why = "at most 50 tags are allowed";
+        *why = "at most 50 tags are allowed: send fewer";
         return SLUICE_E_LIMIT;
     }
     for (size_t i = 0; i < n; i++) {

@@ -60,6 +60,14 @@ void controller_pools_close(struct controller *c)
     free(c->pools);
 }
 
+void controller_pools_count_state(struct controller *c)
+{
+    struct state_usage *usage = &c->pools->state;
+    bool compares = usage->map != c->map && settings_compares_all(c->settings, c->map->n_shards);
+    state_usage_count(usage, c->map);
+    sluice_assert(!compares || state_usage_matches_map(usage));
+}
+
 void controller_pools_tick(struct controller *c)
 {
     struct controller_pools *p = c->pools;
@@ -76,7 +84,7 @@ void controller_pools_tick(struct controller *c)
         const struct usage_ledger *ledger = controller_machine_usage(c->machine);
         const struct metric_history *history = controller_machine_chronicle(c->machine);
         p->counted_ms = now_ms;
-        state_usage_count(&p->state, c->map);
+        controller_pools_count_state(c);
         p->history_series.used = history->n;
         p->history_bytes.used = history_bytes(history);
         p->usage_bytes.used = ledger != NULL ? usage_ledger_bytes(ledger) : 0;

@@ -23,6 +23,8 @@ struct controller_pools {
 
 void controller_pools_open(struct controller *c);
 void controller_pools_close(struct controller *c);
+/* Updates the pools of the state to the controller's map, which must exist. */
+void controller_pools_count_state(struct controller *c);
 void controller_pools_tick(struct controller *c);
 /* Returns true for a pool of the replicated state, which every node reports in full. */
 bool controller_pool_is_replicated(const char *name);

@@ -9,6 +9,7 @@
 #include "server/control/iam/iam.h"
 #include "server/control/jobs/jobs.h"
 #include "server/control/keys/keys.h"
+#include "server/control/limit_messages.h"
 #include "server/control/placement/placement.h"
 #include "server/control/placement/stream_replicas.h"
 #include "server/control/streams/streams.h"
@@ -83,7 +84,7 @@ static void lead_done(void *arg, int code, const struct controller_result *r)
 bool call_propose(struct call *call, struct controller_entry *e, void (*applied)(struct call *call, const struct controller_result *r))
 {
     if (!store_handover_admits_call(call, e) || !quotas_admit_entry(call, e) ||
-        !state_shares_admit_call(call, e)) {
+        !state_shares_admit_call(call, e) || !limit_admit_call(call, e)) {
         return false;
     }
     struct lead *l = xmalloc(sizeof *l);
@@ -106,7 +107,7 @@ bool call_propose(struct call *call, struct controller_entry *e, void (*applied)
 static void create_applied(struct call *call, const struct controller_result *r)
 {
     if (r->code != SLUICE_E_OK) {
-        call_error(call, r->code, NULL);
+        limit_fail_creation(call, r->code);
         return;
     }
     memcpy(call->stream_id, r->stream_id, 16);
@@ -177,7 +178,9 @@ static void lead_create(struct call *call)
         m->on_demand ? scaling_warm_shards(settings_write_limits(c->settings), m->warm_mibps) : 0;
     if (warm_shards > STREAM_SHARDS_MAX) {
         sluice__stream_create__free_unpacked(m, NULL);
-        call_error(call, SLUICE_E_LIMIT, "this warm throughput needs more than 10000 shards");
+        call_error(call, SLUICE_E_LIMIT,
+                   "this warm throughput needs more than 10000 shards, the limit of a stream: "
+                   "request less");
         return;
     }
     m->shards = (uint32_t)max_u64(m->shards, warm_shards);
@@ -218,6 +221,14 @@ static void lead_create(struct call *call)
 
 static void update_applied(struct call *call, const struct controller_result *r)
 {
+    if (r->code == SLUICE_E_LIMIT) {
+        err_set(call->reason,
+                "a stream is limited to %d stored topic settings, and all streams together to %d "
+                "MiB of tags, policies, columns and topic settings: remove some first",
+                TAGS_MAX, RESOURCES_BYTES_MAX >> 20);
+        call_error(call, r->code, call->reason);
+        return;
+    }
     if (r->code != SLUICE_E_OK) {
         call_error(call, r->code, NULL);
         return;
@@ -414,6 +425,9 @@ static int may_add(struct call *call, bool known)
         if (free != 0) {
             snprintf(call->reason + end, sizeof call->reason - (size_t)end,
                      ", including removed ones: reuse the ID of a removed node, such as %u", free);
+        } else {
+            snprintf(call->reason + end, sizeof call->reason - (size_t)end,
+                     ": remove a node and reuse its ID, or use larger nodes");
         }
         return SLUICE_E_LIMIT;
     }

@@ -97,7 +97,7 @@ static bool pool_admits_demand(const struct controller *c, enum state_pool pool,
 static struct fair_pool *find_exhausted_pool(struct controller *c, const struct state_demand *d,
                                              enum reserve_tier tier)
 {
-    state_usage_count(&c->pools->state, c->map);
+    controller_pools_count_state(c);
     for (enum state_pool i = 0; i < STATE_POOL_COUNT; i++) {
         if (d->of[i] > 0 && !pool_admits_demand(c, i, d, tier != RESERVE_NONE)) {
             return &c->pools->state.pools[i];

@@ -5,6 +5,7 @@
 #include "proto/unpack.h"
 #include "server/state/map/map_columns.h"
 #include "server/state/map/map_compaction.h"
+#include "server/state/map/map_streams.h"
 #include "sluice.pb-c.h"
 
 enum {
@@ -26,6 +27,7 @@ void state_usage_deinit(struct state_usage *u)
     for (size_t i = 0; i < STATE_POOL_COUNT; i++) {
         fair_pool_deinit(&u->pools[i]);
     }
+    cluster_map_unref(u->map);
 }
 
 static void set_holder(struct state_demand *d, const char *account, const char *user)
@@ -62,8 +64,17 @@ static void clear_pools(struct state_usage *u, enum state_pool first, enum state
     }
 }
 
+static void adjust_pool(struct fair_pool *pool, const struct tenant *holder, uint64_t n, bool adds)
+{
+    if (adds) {
+        fair_pool_take(pool, holder, n);
+    } else {
+        fair_pool_release_from(pool, holder, n);
+    }
+}
+
 /* Includes the shards that an accepted request will still create. */
-static void count_stream(struct state_usage *u, const struct map_stream *s)
+static void count_stream(struct state_usage *u, const struct map_stream *s, bool adds)
 {
     uint64_t shards = s->n_shards - map_uncounted_shards(s) + s->target;
     for (unsigned i = 0; i < s->n_partitions; i++) {
@@ -75,9 +86,51 @@ static void count_stream(struct state_usage *u, const struct map_stream *s)
         bytes += map_resource_bytes(&s->consumers[i].resource);
     }
     const struct tenant holder = tenant_of_creator(s->account, s->creator);
-    fair_pool_take(&u->pools[STATE_STREAMS], &holder, 1);
-    fair_pool_take(&u->pools[STATE_SHARDS], &holder, shards);
-    fair_pool_take(&u->pools[STATE_STREAM_BYTES], &holder, bytes);
+    adjust_pool(&u->pools[STATE_STREAMS], &holder, 1, adds);
+    adjust_pool(&u->pools[STATE_SHARDS], &holder, shards, adds);
+    adjust_pool(&u->pools[STATE_STREAM_BYTES], &holder, bytes, adds);
+}
+
+static void count_changed_streams(struct state_usage *u, struct cluster_map *map)
+{
+    for (struct map_change c = {.earlier = u->map, .later = map}; cluster_map_next_change(&c);) {
+        if (c.before != NULL) {
+            count_stream(u, c.before, false);
+        }
+        if (c.after != NULL) {
+            count_stream(u, c.after, true);
+        }
+    }
+    if (map->level != (u->map != NULL ? u->map->level : FEATURE_LEVEL)) {
+        u->pools[STATE_STREAMS].limit = reserve_shared_limit(cluster_stream_limit(map->level));
+        u->pools[STATE_SHARDS].limit = reserve_shared_limit(cluster_shard_limit(map->level));
+    }
+    cluster_map_unref(u->map);
+    u->map = cluster_map_ref(map);
+}
+
+bool state_usage_matches_map(const struct state_usage *u)
+{
+    struct state_usage full;
+    state_usage_init(&full, NULL);
+    for (unsigned i = 0; i < u->map->n_streams; i++) {
+        count_stream(&full, cluster_map_at(u->map, i), true);
+    }
+    bool equal = true;
+    for (size_t i = STATE_STREAMS; i <= STATE_STREAM_BYTES; i++) {
+        const struct id_table *shares = &full.pools[i].shares;
+        equal = equal && full.pools[i].used == u->pools[i].used;
+        for (size_t k = 0; equal && k < shares->cap; k++) {
+            const struct fair_share *s = shares->slots[k].value;
+            if (s != NULL && s->of_account != NULL) {
+                const struct tenant holder = {.account = s->account, .user = s->user};
+                const struct fair_usage usage = fair_pool_usage(&u->pools[i], &holder);
+                equal = usage.user == s->held && usage.account == s->of_account->held;
+            }
+        }
+    }
+    state_usage_deinit(&full);
+    return equal;
 }
 
 static void count_objects(struct state_usage *u, const struct access_state *s,
@@ -131,13 +184,10 @@ static bool advance_version(uint64_t *counted, uint64_t version)
     return changed;
 }
 
-void state_usage_count(struct state_usage *u, const struct cluster_map *map)
+void state_usage_count(struct state_usage *u, struct cluster_map *map)
 {
-    if (advance_version(&u->map_version, map->version)) {
-        clear_pools(u, STATE_STREAMS, STATE_STREAM_BYTES);
-        for (unsigned i = 0; i < map->n_streams; i++) {
-            count_stream(u, cluster_map_at(map, i));
-        }
+    if (u->map != map) {
+        count_changed_streams(u, map);
     }
     if (map->access != NULL && advance_version(&u->access_version, map->access->version)) {
         count_objects(u, map->access, STATE_IAM_OBJECTS, STATE_IAM_BYTES);

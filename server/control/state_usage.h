@@ -41,14 +41,17 @@ static inline bool state_pool_is_by_account(enum state_pool pool)
 
 struct state_usage {
     struct fair_pool pools[STATE_POOL_COUNT]; /* their limits exclude the administrators' part */
-    uint64_t map_version, access_version, jobs_version, keys_version; /* that were counted */
-    bool has_several_accounts;                                        /* with a user or role */
+    struct cluster_map *map;                  /* whose streams were counted; a reference */
+    uint64_t access_version, jobs_version, keys_version; /* that were counted */
+    bool has_several_accounts;                           /* with a user or role */
 };
 
 void state_usage_init(struct state_usage *u, struct fair_pools *list);
 void state_usage_deinit(struct state_usage *u);
 /* Counts the parts of the map that have changed. */
-void state_usage_count(struct state_usage *u, const struct cluster_map *map);
+void state_usage_count(struct state_usage *u, struct cluster_map *map);
+/* Compares the streams' pools with a count of all streams. It is slow, and meant for assertions. */
+bool state_usage_matches_map(const struct state_usage *u);
 
 struct state_demand {
     char account[TENANT_ACCOUNT_SIZE], user[TENANT_USER_SIZE]; /* "": the entry adds nothing */

@@ -118,6 +118,7 @@
 #include "proto/feature_levels.h"
 #include "proto/util/cursor.h"
 #include "server/state/access_state.h"
+#include "server/state/cluster_limits.h"
 #include "server/state/cluster_map.h"
 #include "server/state/history/metric_history.h"
 #include "server/state/key_state.h"
@@ -129,7 +130,7 @@
 
 enum { CONTROLLER_ENTRY_VERSION = 1 };
 enum { ADOPT_IMAGE_MAX = 512 << 20, ADOPT_SMALL_IMAGE_MAX = 15 << 20 /* below level 15 */ };
-enum { STREAM_SHARDS_MAX = 10000, STREAM_REPLICAS_MAX = 5, CLUSTER_SHARDS_MAX = 60000, CLUSTER_STREAMS_MAX = 10000 };
+enum { STREAM_SHARDS_MAX = 10000, STREAM_REPLICAS_MAX = 5 };
 
 enum controller_entry_kind {
     CONTROLLER_INIT = 64, CONTROLLER_NODE = 65, CONTROLLER_NODE_STATE = 66, CONTROLLER_NODE_LIFE = 67, CONTROLLER_STREAM_CREATE = 68,

@@ -38,7 +38,7 @@ void controller_machine_disable(struct controller_machine *m, unsigned rules);
 /* The cluster's feature level (rule F37): entries of a higher one are refused. */
 unsigned controller_machine_level(const struct controller_machine *m);
 uint64_t controller_machine_shards(const struct controller_machine *m); /* of all streams, closed ones too */
-/* Returns the number of shards that count toward CLUSTER_SHARDS_MAX. */
+/* Returns the number of shards that count toward cluster_shard_limit(). */
 uint64_t controller_machine_counted_shards(const struct controller_machine *m);
 bool controller_machine_has_token_key(const struct controller_machine *m);
 /* Index of the last entry that changed who may do something: users, policies, nodes that were removed or added again; 0: none. Of nodes only what was applied since the start or restore(). */

@@ -28,14 +28,8 @@ static bool is_placed(const struct controller_machine *m, const struct map_strea
 
 static bool has_stream_like(const struct controller_machine *m, const struct map_stream *s)
 {
-    for (unsigned i = 0; i < m->n_streams; i++) {
-        const struct map_stream *other = m->streams[i];
-        if (memcmp(other->id, s->id, sizeof s->id) == 0 ||
-            (strcmp(other->name, s->name) == 0 && strcmp(other->account, s->account) == 0)) {
-            return true;
-        }
-    }
-    return false;
+    return machine_stream_by_id(m, s->id) != NULL ||
+           machine_stream_by_name(m, s->account, s->name) != NULL;
 }
 
 static bool is_replacement(const struct controller_machine *image)
@@ -49,7 +43,7 @@ static int check_streams(const struct controller_machine *m, const struct contro
                          bool whole)
 {
     uint64_t index = whole ? image->index : m->index;
-    if (m->n_streams + image->n_streams > CLUSTER_STREAMS_MAX ||
+    if (m->n_streams + image->n_streams > cluster_stream_limit(m->level) ||
         controller_machine_counted_shards(m) + controller_machine_counted_shards(image) >
             restore_shard_limit(m->level, whole) ||
         m->resource_bytes + image->resource_bytes >

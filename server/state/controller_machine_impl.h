@@ -12,13 +12,13 @@ enum { REQUESTS_REMEMBERED = 1024 };
 
 /* A restore adds a child to every open shard, so a full cluster must be able to exceed its limit
  * until the parents expire. This allows three such restores within one retention period. */
-enum { RESTORED_SHARDS_MAX = 4 * CLUSTER_SHARDS_MAX };
+enum { RESTORED_SHARDS_FACTOR = 4, RESTORED_SHARDS_MAX = RESTORED_SHARDS_FACTOR * CLUSTER_SHARDS_MAX };
 
 /* Returns the number of shards that a cluster may have after a restore. */
 static inline unsigned restore_shard_limit(unsigned level, bool whole_cluster)
 {
-    return whole_cluster && level >= FEATURE_LEVEL_FULL_RESTORE ? RESTORED_SHARDS_MAX
-                                                                : CLUSTER_SHARDS_MAX;
+    bool may_exceed = whole_cluster && level >= FEATURE_LEVEL_FULL_RESTORE;
+    return cluster_shard_limit(level) * (may_exceed ? RESTORED_SHARDS_FACTOR : 1);
 }
 
 struct machine_member { uint32_t node, generation; bool voter, first; };

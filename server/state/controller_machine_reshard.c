@@ -124,7 +124,7 @@ static int begin_ok(const struct controller_machine *m, const struct map_stream 
     if (!right) {
         return SLUICE_E_INVALID;
     }
-    if (controller_machine_counted_shards(m) + e->shards > CLUSTER_SHARDS_MAX ||
+    if (controller_machine_counted_shards(m) + e->shards > cluster_shard_limit(m->level) ||
         (split && reshard_open_count(s) >= STREAM_SHARDS_MAX)) {
         return SLUICE_E_TOO_LARGE;
     }

@@ -186,8 +186,8 @@ void machine_stream_create(struct controller_machine *m, const struct controller
         r->code = SLUICE_E_CONFLICT;
         return;
     }
-    if (m->n_streams >= CLUSTER_STREAMS_MAX ||
-        controller_machine_counted_shards(m) + e->shards > CLUSTER_SHARDS_MAX) {
+    if (m->n_streams >= cluster_stream_limit(m->level) ||
+        controller_machine_counted_shards(m) + e->shards > cluster_shard_limit(m->level)) {
         r->code = SLUICE_E_TOO_LARGE;
         return;
     }

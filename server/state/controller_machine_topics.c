@@ -99,7 +99,8 @@ static int add_partitions(const struct controller_machine *m, struct map_stream 
         return SLUICE_E_INVALID;
     }
     uint64_t splits = count_wanted_partitions(m) + count - s->n_partitions;
-    if (controller_machine_counted_shards(m) + CHILDREN_MAX * splits > CLUSTER_SHARDS_MAX) {
+    if (controller_machine_counted_shards(m) + CHILDREN_MAX * splits >
+        cluster_shard_limit(m->level)) {
         return SLUICE_E_TOO_LARGE;
     }
     partition_chains_grow(s, count, m->index);

@@ -31,11 +31,13 @@ static void registered(struct call *c, const struct sluice_result *r)
         call_fail(c, AWS_E_ResourceInUseException, "Consumer %.*s under stream %s already exists for account %s.", (int)name.n, name.p, s->name, s->account);
         return;
     }
-    if (r->code == SLUICE_E_LIMIT && r->reason != SLUICE_REASON_SHARE_EXCEEDED) {
+    if (r->code == SLUICE_E_LIMIT && r->reason != SLUICE_REASON_SHARE_EXCEEDED &&
+        r->reason != SLUICE_REASON_METADATA_FULL) {
         call_fail(
             c, AWS_E_LimitExceededException,
-            "Stream %s under account %s has reached the maximum number of registered consumers.",
-            s->name, s->account);
+            "Stream %s under account %s has reached the maximum number of registered consumers. "
+            "(%s)",
+            s->name, s->account, r->message);
         return;
     }
     const Sluice__ConsumerInfo *info = r->code == 0 ? ((const Sluice__ConsumerReply *)r->reply)->consumer : NULL;

@@ -42,6 +42,8 @@ static void tagged(struct call *c, const struct sluice_result *r)
 {
     if (r->code == 0) {
         call_reply_empty(c);
+    } else if (r->reason == SLUICE_REASON_METADATA_FULL) {
+        call_fail_text(c, AWS_E_InvalidArgumentException, r->message);
     } else if (r->code == SLUICE_E_LIMIT && r->reason != SLUICE_REASON_SHARE_EXCEEDED) {
         const struct map_stream *s;
         const struct map_consumer *consumer;

@@ -19,6 +19,7 @@
 #include "proto/stream_options.h"
 #include "proto/util/array.h"
 #include "server/control/backup/backup_impl.h"
+#include "server/control/limit_messages.h"
 #include "server/control/placement/stream_replicas.h"
 #include "server/control/quotas/quotas.h"
 #include "server/control/streams/streams.h"
@@ -117,10 +118,8 @@ static void stream_entry_applied(struct call *call, const struct controller_resu
     /* The next step finds out whether a name was taken by another attempt of this restore. */
     if (r->code == SLUICE_E_OK || r->code == SLUICE_E_EXISTS || r->code == SLUICE_E_IN_USE) {
         lead_restore(call);
-    } else if (r->code == SLUICE_E_TOO_LARGE) {
-        call_error(call, r->code, "the cluster has too many streams or shards: delete some");
     } else {
-        call_error(call, r->code, NULL);
+        limit_fail_creation(call, r->code);
     }
 }
 

@@ -5,7 +5,7 @@
 
 const char access_no_room[] =
     "the cluster is limited to 20000 users, policies and private endpoints, and 6 MiB in total; "
-    "accounts other than its own can use three quarters of that";
+    "accounts other than its own can use three quarters of that. Delete some first";
 
 bool access_entry_locks_out(struct controller *c, const struct access_entry *e)
 {
@@ -60,7 +60,8 @@ int access_check_entry(struct controller *c, const struct access_entry *e, char 
     uint32_t max = access_body_max(e->type, e->name);
     max -= e->reserve < RESERVE_ADMINISTRATOR ? ADMINISTRATOR_BYTES : 0;
     if (e->n > max && (o == NULL || e->n > o->n)) {
-        return err_code(SLUICE_E_LIMIT, err, "%s would exceed %u KiB", e->name, max >> 10);
+        return err_code(SLUICE_E_LIMIT, err, "%s would exceed %u KiB: make it smaller", e->name,
+                        max >> 10);
     }
     if (access_entry_exceeds_share(c, e)) {
         return err_code(SLUICE_E_LIMIT, err, "%s", access_no_room);

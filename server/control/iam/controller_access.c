@@ -463,7 +463,9 @@ static int attach(struct change *x, const Sluice__UserInfo *u)
     }
     if (m->kind == KIND(ATTACH) && at < 0 &&
         u->n_policies >= reserve_limit(ATTACHED_MAX, x->e.access.reserve)) {
-        return err_code(SLUICE_E_LIMIT, x->why, "%s already has %zu policies", name, u->n_policies);
+        return err_code(SLUICE_E_LIMIT, x->why,
+                        "%s already has %zu policies, and the limit is %d: detach one first", name,
+                        u->n_policies, ATTACHED_MAX);
     }
     char **policies = xcalloc(u->n_policies + 1, sizeof *policies);
     if (u->n_policies > 0) {

@@ -197,7 +197,8 @@ static void on_change_applied(struct call *call, const struct controller_result 
     x.created = get_u64(r->stream_id);
     if (r->code == SLUICE_E_LIMIT) {
         err_set(x.err,
-                "the cluster is limited to %d users, roles and policies with %d MiB in total",
+                "the cluster is limited to %d users, roles and policies with %d MiB in total: "
+                "delete some first",
                 ACCESS_OBJECTS_MAX, ACCESS_BYTES_MAX >> 20);
     }
     context_close(&x, r->code == SLUICE_E_OK ? send_reply(&x) : r->code);

@@ -185,8 +185,8 @@ static int create_provider(struct iam_context *x)
                         "address");
     }
     if (access_state_count(x->state, ACCESS_PROVIDER) >= PROVIDERS_MAX) {
-        return err_code(SLUICE_E_LIMIT, x->err, "a cluster is limited to %d providers",
-                        PROVIDERS_MAX);
+        return err_code(SLUICE_E_LIMIT, x->err,
+                        "a cluster is limited to %d providers: delete one first", PROVIDERS_MAX);
     }
     Sluice__OidcProvider *p = x->provider = iam_alloc(x, 1, sizeof *p);
     sluice__oidc_provider__init(p);

@@ -8,7 +8,8 @@ static int create_role(struct iam_context *x)
     const Sluice__IamRequest *m = x->m;
     unsigned first = access_state_position(x->state, ACCESS_ROLE, x->target.account, "");
     if (access_state_position(x->state, ACCESS_ROLE, x->target.account, "~") - first >= ROLES_MAX) {
-        return err_code(SLUICE_E_LIMIT, x->err, "an account is limited to %d roles", ROLES_MAX);
+        return err_code(SLUICE_E_LIMIT, x->err,
+                        "an account is limited to %d roles: delete one first", ROLES_MAX);
     }
     Sluice__RoleInfo *role = x->role = iam_alloc(x, 1, sizeof *role);
     sluice__role_info__init(role);
@@ -61,8 +62,10 @@ static int change_attachment(struct iam_context *x)
         iam_remove(role->attached, &role->n_attached, at);
     } else if (!attached) {
         if (role->n_attached >= reserve_limit(ATTACHED_MAX, x->call->reserve)) {
-            return err_code(SLUICE_E_LIMIT, x->err, "role %s already has %zu attached policies",
-                            role->name, role->n_attached);
+            return err_code(SLUICE_E_LIMIT, x->err,
+                            "role %s already has %zu attached policies, and the limit is %d: "
+                            "detach one first",
+                            role->name, role->n_attached, ATTACHED_MAX);
         }
         role->attached = iam_insert(x, role->attached, &role->n_attached, at, arn);
     }

@@ -401,7 +401,8 @@ static int encode_new_connection(struct connection_change *x)
 {
     return x->before == NULL && count_connections(x->c->map->jobs) >= CONNECTIONS_MAX
                ? err_code(SLUICE_E_LIMIT, x->err,
-                          "the cluster has reached the limit of %d connections", CONNECTIONS_MAX)
+                          "the cluster has reached the limit of %d connections: delete one first",
+                          CONNECTIONS_MAX)
                : encode_connection(x, NULL);
 }
 
@@ -478,10 +479,11 @@ static void on_applied(struct call *call, const struct controller_result *r)
     const struct access_object *o =
         access_state_find(call->c->map->jobs, ACCESS_CONNECTION, m->account, m->connection->name);
     if (r->code != SLUICE_E_OK) {
-        call_error(call, r->code,
-                   r->code == SLUICE_E_LIMIT
-                       ? "the cluster is limited to 6 MiB of jobs and connections"
-                       : NULL);
+        call_error(
+            call, r->code,
+            r->code == SLUICE_E_LIMIT
+                ? "the cluster is limited to 6 MiB of jobs and connections: delete some first"
+                : NULL);
     } else {
         int code;
         Sluice__ConnectionReply reply = SLUICE__CONNECTION_REPLY__INIT;

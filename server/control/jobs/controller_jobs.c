@@ -210,7 +210,8 @@ static int create_job(struct job_change *x)
                         name);
     }
     if (count_jobs(x->call->c->map->jobs) >= CLUSTER_JOBS_MAX) {
-        return err_code(SLUICE_E_LIMIT, x->err, "the cluster has reached the limit of %d jobs",
+        return err_code(SLUICE_E_LIMIT, x->err,
+                        "the cluster has reached the limit of %d jobs: delete one first",
                         CLUSTER_JOBS_MAX);
     }
     Sluice__JobInfo next = *x->m->job;
@@ -248,7 +249,8 @@ static int change_tags(struct job_change *x, Sluice__JobInfo *job)
         tags[n++] = x->m->job->tags[k];
     }
     if (n > TAGS_MAX) {
-        return err_code(SLUICE_E_LIMIT, x->err, "the job would have %zu tags; the limit is %d", n,
+        return err_code(SLUICE_E_LIMIT, x->err,
+                        "the job would have %zu tags; the limit is %d: remove some first", n,
                         TAGS_MAX);
     }
     next.tags = tags;
@@ -557,7 +559,8 @@ static void change_free(Sluice__JobChange *m)
     sluice__job_change__free_unpacked(m, NULL);
 }
 
-static const char state_is_full[] = "the cluster is limited to 6 MiB of jobs and connections";
+static const char state_is_full[] =
+    "the cluster is limited to 6 MiB of jobs and connections: delete some first";
 
 /* Returns true if the change specifies a function's runtime that no connected worker has. */
 static bool lacks_runtime(struct controller *c, const Sluice__JobChange *m,
@@ -634,7 +637,7 @@ static void on_applied(struct call *call, const struct controller_result *r)
 static void propose_change(struct job_change *x)
 {
     struct controller *c = x->call->c;
-    if (!job_fits_shard_quota(c, &x->e.access, x->call->reason)) {
+    if (!job_fits_its_streams(c, &x->e.access, x->call->reason)) {
         call_error(x->call, SLUICE_E_LIMIT, x->call->reason);
         return;
     }

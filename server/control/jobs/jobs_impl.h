@@ -54,8 +54,9 @@ int connection_prepare_entry(struct call *call, const char *account, Sluice__Con
                              bool update, struct controller_entry *e, uint8_t **body,
                              char err[ERR_MAX]);
 
-/* Returns false and fills `err` if the entry creates a job whose stream would exceed a quota. */
-bool job_fits_shard_quota(const struct controller *c, const struct access_entry *entry,
+/* Returns false and fills `err` if the entry creates a job whose streams would exceed a quota or
+ * the cluster's limits. */
+bool job_fits_its_streams(const struct controller *c, const struct access_entry *entry,
                           char err[ERR_MAX]);
 
 #endif

@@ -11,6 +11,7 @@
 #include "server/control/jobs/job_releases.h"
 #include "server/control/jobs/jobs_impl.h"
 #include "server/control/jobs/own_connection.h"
+#include "server/control/limit_messages.h"
 #include "server/control/streams/streams.h"
 #include "server/keys/keys.h"
 #include "server/keys/query_tables.h"
@@ -49,18 +50,23 @@ static struct controller_entry make_stream_entry(const struct controller *c, con
     return e;
 }
 
-bool job_fits_shard_quota(const struct controller *c, const struct access_entry *entry,
+bool job_fits_its_streams(const struct controller *c, const struct access_entry *entry,
                           char err[ERR_MAX])
 {
     Sluice__JobInfo *job =
         entry->known == 0 ? sluice__job_info__unpack(unpack_memory(), entry->n, entry->body) : NULL;
     bool fits = true;
+    uint64_t streams = 1, shards = 1; /* of its application */
     if (job != NULL && job_has_records(job)) {
         const struct controller_entry e =
             make_stream_entry(c, entry->account, job_records_name(entry->name).text, job);
         fits =
             shard_quota_available(c->machine, entry->account, e.creator, e.shards, err) >= e.shards;
+        streams++;
+        shards += e.shards;
     }
+    fits = fits && (job == NULL || limit_fits(c, streams, shards,
+                                              "cannot create the job's internal streams", err));
     sluice__job_info__free_unpacked(job, NULL);
     return fits;
 }

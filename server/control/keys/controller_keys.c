@@ -175,12 +175,13 @@ static void refuse(struct call *call, const Sluice__KeyChange *m, int code)
         if (m->kind == SLUICE__KEY_CHANGE__KIND__RESOURCE) {
             err_set(why,
                     "a key is limited to %d tags, and all keys together to 2 MiB of descriptions, "
-                    "tags and policies",
+                    "tags and policies: remove some first",
                     TAGS_MAX);
         } else {
             err_set(why,
                     "the cluster is limited to %d keys, %d key versions (%d from on-demand "
-                    "rotations), %d aliases, and 2 MiB of descriptions, tags and policies",
+                    "rotations), %d aliases, and 2 MiB of descriptions, tags and policies: delete "
+                    "keys or aliases that are no longer needed",
                     KEYS_MAX, KEY_MATERIALS_MAX, KEY_MATERIALS_MAX - KEY_MATERIALS_KEPT,
                     KEY_ALIASES_MAX);
         }
@@ -355,7 +356,8 @@ void lead_keys(struct call *call)
         }
     } else if (too_much(c, m, call->reserve)) {
         call_error(call, SLUICE_E_LIMIT,
-                   "the key storage quota for accounts other than the cluster's own is exhausted");
+                   "the key storage quota for accounts other than the cluster's own is exhausted: "
+                   "delete keys or aliases that are no longer needed");
     } else {
         struct controller_entry e = {0};
         entry_of(m, &e.keys);
@@ -399,7 +401,8 @@ static void encryption_applied(struct call *call, const struct controller_result
     } else {
         call_error(call, r->code,
                    r->code == SLUICE_E_LIMIT
-                       ? "the stream's key has already been changed 25 times within 24 hours"
+                       ? "the stream's key has already been changed 25 times within 24 hours: "
+                         "retry later, or turn the stream's limits off"
                        : NULL);
     }
 }

@@ -1,5 +1,6 @@
 /* controller_columns.c: a stream's declaration, which consists of its columns and the formats of
  * its records. A request replaces one of the two, and the entry carries both. */
+#include "server/control/limit_messages.h"
 #include "server/control/streams/streams.h"
 
 #include <stdlib.h>
@@ -82,7 +83,10 @@ void stream_declaration_propose(struct call *call, const struct map_stream *s,
     e.columns = bytes;
     e.n_columns = (uint32_t)n;
     if (n > MAP_COLUMNS_BYTES) { /* columns may carry fields that this version does not know */
-        call_error(call, SLUICE_E_TOO_LARGE, "the stream's columns and formats are too large");
+        err_set(call->reason,
+                "a stream's columns and formats are limited to %d KiB: declare fewer columns",
+                MAP_COLUMNS_BYTES >> 10);
+        call_error(call, SLUICE_E_TOO_LARGE, call->reason);
     } else {
         call_propose(call, &e, applied);
     }
@@ -91,11 +95,10 @@ void stream_declaration_propose(struct call *call, const struct map_stream *s,
 
 static void on_applied(struct call *call, const struct controller_result *r)
 {
-    if (r->code != SLUICE_E_OK) {
-        call_error(call, r->code,
-                   r->code == SLUICE_E_LIMIT
-                       ? "the cluster is limited to 64 MiB of tags, policies and columns"
-                       : NULL);
+    if (r->code == SLUICE_E_LIMIT) {
+        limit_fail_metadata(call);
+    } else if (r->code != SLUICE_E_OK) {
+        call_error(call, r->code, NULL);
     } else {
         call_describe(call, cluster_map_stream_by_id(call->c->map, r->stream_id),
                       FRAME_STREAM_UPDATE_REPLY);

@@ -3,6 +3,7 @@
  * Each change is one ordinary entry about the stream of events. The reconciler adds and removes the
  * index. A group is created only after an earlier group's index has been removed. */
 #include "server/control/keys/keys.h"
+#include "server/control/limit_messages.h"
 #include "server/control/streams/streams.h"
 
 #include <stdlib.h>
@@ -50,7 +51,14 @@ int check_log_group_change(struct call *call, const Sluice__LogGroupChange *m, c
 static void on_group_changed(struct call *call, const struct controller_result *r)
 {
     if (r->code == SLUICE_E_TOO_LARGE) {
-        call_error(call, SLUICE_E_LIMIT, "the cluster has too many streams and log groups");
+        call_error(call, SLUICE_E_LIMIT,
+                   limit_explain_creation(call->c, "cannot create the log group", call->reason));
+    } else if (r->code == SLUICE_E_LIMIT) {
+        err_set(call->reason,
+                "a log group is limited to %d tags, and the cluster to %d MiB of tags, policies "
+                "and columns: remove some first",
+                TAGS_MAX, RESOURCES_BYTES_MAX >> 20);
+        call_error(call, r->code, call->reason);
     } else if (r->code != 0) {
         call_error(call, r->code, NULL);
     } else {

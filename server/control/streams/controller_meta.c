@@ -1,5 +1,7 @@
 /* Consumers, tags, policies, accounts: what requests about them do on the leader, and answers from this node's own map. */
+#include "proto/util/str.h"
 #include "server/control/keys/keys.h"
+#include "server/control/limit_messages.h"
 #include "server/control/streams/streams.h"
 #include "proto/unpack.h"
 #include "proto/util/err.h"
@@ -184,11 +186,31 @@ void entry_take_tags(struct controller_entry *e, Sluice__Tag *const *tags, size_
     e->n_tags = (uint32_t)n;
 }
 
-static const char *reason(int code)
+/* Returns false and fills `err` if the stream cannot have another consumer. */
+static bool admits_consumer(const struct map_stream *s, char err[ERR_MAX])
 {
-    return code == SLUICE_E_LIMIT
-               ? "too many tags, or the cluster's storage limit for tags and policies is reached"
-               : NULL;
+    unsigned most = s->on_demand ? CONSUMERS_ON_DEMAND : CONSUMERS_PROVISIONED;
+    if (s->n_consumers >= most) {
+        err_set(err,
+                "stream %.128s has %u consumers: no more than %u can be registered; deregister one "
+                "first",
+                s->name, s->n_consumers, most);
+    }
+    return s->n_consumers < most;
+}
+
+/* Returns the number of tags that the resource would have after the change. */
+static size_t count_tags_after(const struct map_resource *r, const Sluice__ResourceChange *m)
+{
+    size_t n = m->n_tags;
+    for (unsigned i = 0; i < r->n_tags; i++) {
+        bool stays = !str_in_list(r->tags[i].key, (const char *const *)m->untag, m->n_untag);
+        for (size_t k = 0; stays && k < m->n_tags; k++) {
+            stays = strcmp(r->tags[i].key, m->tags[k]->key) != 0;
+        }
+        n += stays;
+    }
+    return n;
 }
 
 static void register_applied(struct call *call, const struct controller_result *r)
@@ -196,8 +218,12 @@ static void register_applied(struct call *call, const struct controller_result *
     Sluice__ConsumerRegister *m = sluice__consumer_register__unpack(unpack_memory(), call->len, call->message);
     const struct map_stream *s = cluster_map_stream_by_id(call->c->map, r->stream_id);
     const struct map_consumer *x = s != NULL ? cluster_map_consumer(s, m->name, strlen(m->name)) : NULL;
-    if (r->code != SLUICE_E_OK || x == NULL) {
-        call_error(call, r->code != SLUICE_E_OK ? r->code : SLUICE_E_NOT_FOUND, reason(r->code));
+    if (r->code == SLUICE_E_LIMIT && s != NULL && !admits_consumer(s, call->reason)) {
+        call_error(call, r->code, call->reason);
+    } else if (r->code == SLUICE_E_LIMIT) {
+        limit_fail_metadata(call);
+    } else if (r->code != SLUICE_E_OK || x == NULL) {
+        call_error(call, r->code != SLUICE_E_OK ? r->code : SLUICE_E_NOT_FOUND, NULL);
     } else {
         Sluice__ConsumerReply reply = SLUICE__CONSUMER_REPLY__INIT;
         Sluice__ConsumerInfo info;
@@ -225,17 +251,14 @@ static void lead_register(struct call *call)
         register_applied(call, &known);
         return;
     }
-    unsigned most = s != NULL && s->on_demand ? CONSUMERS_ON_DEMAND : CONSUMERS_PROVISIONED;
     if (s == NULL || s->status == STREAM_DELETING) {
         code = SLUICE_E_NOT_FOUND;
         err_set(why, "there is no stream %.128s", m->stream);
     } else if (cluster_map_consumer(s, m->name, strlen(m->name)) != NULL) {
         code = SLUICE_E_IN_USE;
         err_set(why, "stream %.128s already has a consumer %.128s", m->stream, m->name);
-    } else if (s->n_consumers >= most) {
+    } else if (!admits_consumer(s, why)) {
         code = SLUICE_E_LIMIT;
-        err_set(why, "stream %.128s has %u consumers: no more than %u can be registered", m->stream,
-                s->n_consumers, most);
     }
     if (code != SLUICE_E_OK) {
         call_error(call, code, why);
@@ -301,10 +324,17 @@ static void resource_applied(struct call *call, const struct controller_result *
     const struct map_stream *s = cluster_map_stream_by_id(call->c->map, r->stream_id);
     const struct map_consumer *x = s != NULL && m->consumer[0] != '\0' ? cluster_map_consumer(s, m->consumer, strlen(m->consumer)) : NULL;
     bool gone = s == NULL || (m->consumer[0] != '\0' && x == NULL);
-    if (r->code != SLUICE_E_OK || gone) {
+    if (r->code == SLUICE_E_LIMIT && !gone &&
+        count_tags_after(x != NULL ? &x->resource : &s->resource, m) > TAGS_MAX) {
+        err_set(call->reason, "a %s is limited to %d tags: remove some first",
+                x != NULL ? "consumer" : "stream", TAGS_MAX);
+        call_error(call, r->code, call->reason);
+    } else if (r->code == SLUICE_E_LIMIT) {
+        limit_fail_metadata(call);
+    } else if (r->code != SLUICE_E_OK || gone) {
         bool no_policy = !gone && r->code == SLUICE_E_NOT_FOUND && m->drop_policy;
         call_error(call, r->code != SLUICE_E_OK ? r->code : SLUICE_E_NOT_FOUND,
-                   no_policy ? "the resource has no policy" : reason(r->code));
+                   no_policy ? "the resource has no policy" : NULL);
     } else {
         answer_resource(call, s, x, FRAME_RESOURCE_CHANGE_REPLY);
     }
@@ -349,7 +379,8 @@ static void account_applied(struct call *call, const struct controller_result *r
     if (r->code != SLUICE_E_OK) {
         call_error(call, r->code,
                    r->code == SLUICE_E_LIMIT
-                       ? "the cluster can store settings for at most 1024 accounts"
+                       ? "the cluster can store settings for at most 1024 accounts: use an "
+                         "account that already has settings"
                        : NULL);
         return;
     }

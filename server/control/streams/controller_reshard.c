@@ -1,4 +1,5 @@
 /* Requests to split, to merge, and for another number of shards: what is wrong with them is said here, before anything is proposed; the machine checks again. */
+#include "server/control/limit_messages.h"
 #include "server/control/streams/streams_impl.h"
 
 #include <stdio.h>
@@ -17,14 +18,37 @@ static const char *status_name(enum stream_status s)
     return names[s];
 }
 
+/* Explains why the state machine refused a reshard with TOO_LARGE. */
+static const char *explain_limit(struct call *call, const struct map_stream *s)
+{
+    enum { MINUTE_MS = 60000 };
+    Sluice__StreamReshard *m =
+        sluice__stream_reshard__unpack(unpack_memory(), call->len, call->message);
+    const Sluice__StreamReshard__Kind kind = m->kind;
+    sluice__stream_reshard__free_unpacked(m, NULL);
+    if (s != NULL && kind == SLUICE__STREAM_RESHARD__KIND__COUNT) {
+        uint64_t end_ms = s->scaled_ms[0] + SCALINGS_WINDOW_MS;
+        uint64_t wait_ms = end_ms - min_u64(end_ms, controller_time(call->c));
+        err_set(call->reason,
+                "the shard count of stream %.64s is limited to %d changes in 24 hours: retry in "
+                "%llu minutes, or turn the stream's limits off",
+                s->name, SCALINGS_MAX, (unsigned long long)(wait_ms / MINUTE_MS) + 1);
+    } else if (s != NULL && kind == SLUICE__STREAM_RESHARD__KIND__SPLIT &&
+               reshard_open_count(s) >= STREAM_SHARDS_MAX) {
+        err_set(call->reason,
+                "cannot split: stream %.64s is limited to %d open shards: merge others first",
+                s->name, STREAM_SHARDS_MAX);
+    } else {
+        limit_explain_shards(call->c, "cannot create the child shards", call->reason);
+    }
+    return call->reason;
+}
+
 static void reshard_applied(struct call *call, const struct controller_result *r)
 {
     if (r->code != SLUICE_E_OK) {
-        call_error(call, r->code,
-                   r->code == SLUICE_E_TOO_LARGE
-                       ? "the stream or the cluster would have too many shards, or the shard count "
-                         "was changed too often today"
-                       : NULL);
+        const struct map_stream *s = cluster_map_stream_by_id(call->c->map, r->stream_id);
+        call_error(call, r->code, r->code == SLUICE_E_TOO_LARGE ? explain_limit(call, s) : NULL);
         return;
     }
     call_describe(call, cluster_map_stream_by_id(call->c->map, r->stream_id), FRAME_STREAM_RESHARD_REPLY);

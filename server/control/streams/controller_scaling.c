@@ -1,4 +1,5 @@
 /* controller_scaling.c: the rules for requests that change a stream's number of shards. */
+#include "server/control/limit_messages.h"
 #include "server/control/streams/stream_events.h"
 #include "server/control/streams/streams_impl.h"
 #include "server/control/streams/write_notice.h"
@@ -59,9 +60,8 @@ static int check_warm_growth(struct controller *c, const struct map_stream *s, u
             "that, add Kafka partitions until it has %llu",
             s->name, (unsigned long long)shards);
     }
-    if (controller_machine_counted_shards(c->machine) + CHILDREN_MAX * more > CLUSTER_SHARDS_MAX) {
-        return err_code(SLUICE_E_LIMIT, err,
-                        "the cluster would have too many shards with this warm throughput");
+    if (!limit_fits(c, 0, CHILDREN_MAX * more, "cannot add shards for this warm throughput", err)) {
+        return SLUICE_E_LIMIT;
     }
     bool fits = shard_quota_available(c->machine, s->account, s->creator, more, err) >= more;
     return fits ? SLUICE_E_OK : SLUICE_E_LIMIT;

@@ -1,4 +1,5 @@
 /* controller_topics.c: requests about topic settings and partitions; see streams.h. */
+#include "server/control/limit_messages.h"
 #include "server/control/streams/streams.h"
 
 #include <string.h>
@@ -126,7 +127,8 @@ static void on_partitions_added(struct call *call, const struct controller_resul
     if (r->code == SLUICE_E_INVALID) {
         call_error(call, r->code, "the number of partitions can only rise, to at most 10000");
     } else if (r->code == SLUICE_E_TOO_LARGE) {
-        call_error(call, r->code, "the cluster would have too many shards");
+        call_error(call, r->code,
+                   limit_explain_shards(call->c, "cannot add partitions", call->reason));
     } else if (r->code != SLUICE_E_OK) {
         call_error(call, r->code, NULL);
     } else {

@@ -6,6 +6,7 @@
  * server/compaction/ writes it. */
 #include "proto/feature_levels.h"
 #include "server/control/keys/keys.h"
+#include "server/control/limit_messages.h"
 #include "server/control/streams/streams.h"
 #include "server/state/key_state.h"
 #include "server/state/map/map_compaction.h"
@@ -40,11 +41,17 @@ void reconciler_create_internal(struct controller *c, const char *account, const
     uint32_t replicas =
         as_owner ? owner->replicas : (uint32_t)min_u64(c->settings->replicas, STREAM_REPLICAS_MAX);
     const char *err = "no node can accept new streams";
-    if (replica_count_nodes(c->map) == 0 || c->map->n_streams >= CLUSTER_STREAMS_MAX ||
-        controller_keys_missing(c, &err) != SLUICE_E_OK) {
-        reconciler_note(c, "cannot create internal stream %.80s: %.100s", name,
-                        c->map->n_streams >= CLUSTER_STREAMS_MAX ? "there are too many streams"
-                                                                 : err);
+    if (replica_count_nodes(c->map) == 0 || controller_keys_missing(c, &err) != SLUICE_E_OK) {
+        reconciler_note(c, "cannot create internal stream %.80s: %.100s", name, err);
+        return;
+    }
+    if (c->map->n_streams >= cluster_stream_limit(c->map->level) ||
+        !limit_fits_shards(c, e->shards)) {
+        reconciler_note(c,
+                        "cannot create internal stream %.80s: the cluster is limited to %u streams "
+                        "and %u shards; delete a stream",
+                        name, cluster_stream_limit(c->map->level),
+                        cluster_shard_limit(c->map->level));
         return;
     }
     const struct map_stream *source = find_key_source(c->map, account, name);
@@ -79,11 +86,10 @@ static void create_copy(struct controller *c, const struct map_stream *source)
                                  .topic = {.retention_ms = RETENTION_FOREVER_MS},
                                  .limits_off = true,
                                  .record_max = RECORD_MAX_MOST};
-    uint64_t n_shards = controller_machine_counted_shards(c->machine) + e.shards;
     /* The copy replaces the source's records, so it must not have fewer replicas. */
-    if (replica_count_nodes(c->map) < source->replicas || n_shards > CLUSTER_SHARDS_MAX) {
-        reconciler_note(c, "cannot compact stream %s: too few nodes or too many shards",
-                        source->name);
+    if (replica_count_nodes(c->map) < source->replicas) {
+        reconciler_note(c, "cannot compact stream %s: its %u replicas need more nodes",
+                        source->name, source->replicas);
         return;
     }
     const struct internal_name name =

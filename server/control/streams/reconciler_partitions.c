@@ -3,6 +3,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "server/control/limit_messages.h"
 #include "server/control/streams/streams_impl.h"
 #include "server/state/map/map_partitions.h"
 #include "server/state/map/partition_chains.h"
@@ -80,8 +81,7 @@ void reconcile_partitions(struct controller *c, const struct map_stream *s)
     if (needed == 0) {
         return;
     }
-    bool full = controller_machine_counted_shards(c->machine) + CHILDREN_MAX > CLUSTER_SHARDS_MAX ||
-                s->n_open >= STREAM_SHARDS_MAX;
+    bool full = !limit_fits_shards(c, CHILDREN_MAX) || s->n_open >= STREAM_SHARDS_MAX;
     reconciler_note(c, "stream %.40s: %u of its Kafka partitions wait for a shard%s", s->name,
                     needed, full ? ", but the shard limit is reached" : "");
     if (!full && s->status == STREAM_ACTIVE && s->n_reshards == 0) {

@@ -13,6 +13,7 @@
 
 #include "raft/links.h"
 #include "server/control/health/node_verdicts.h"
+#include "server/control/limit_messages.h"
 #include "server/state/reshard_plan.h"
 
 enum { PATIENCE_MS = 10000, DEAD_MS = 5000, IMPATIENCE_MS = 1000, BEGINS_MAX = 16 };
@@ -167,8 +168,8 @@ static bool propose_roll(struct controller *c, const struct map_shard *m)
     struct controller_entry e = {
         .kind = CONTROLLER_SHARD_ROLL, .n_parents = 1, .parents = {m->shard}};
     memcpy(e.stream_id, m->stream->id, sizeof e.stream_id);
-    bool proposed = controller_machine_counted_shards(c->machine) < CLUSTER_SHARDS_MAX &&
-                    reshard_place(c, m->stream, &e) && reconciler_propose(c, &e);
+    bool proposed =
+        limit_fits_shards(c, 1) && reshard_place(c, m->stream, &e) && reconciler_propose(c, &e);
     free(e.placement);
     bool replaced = m->shard < m->stream->replacing_below;
     if (proposed && !replaced) {

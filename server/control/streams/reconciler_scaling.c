@@ -99,7 +99,7 @@ static void collect_input(struct controller *c, const struct map_stream *s,
         scaling_look_at(c, s->open[i], &shards[i]);
     }
     bool crowded = controller_machine_counted_shards(c->machine) >
-                   CLUSTER_SHARDS_MAX / 100 * CLUSTER_CLOSED_PERCENT;
+                   (uint64_t)cluster_shard_limit(c->map->level) / 100 * CLUSTER_CLOSED_PERCENT;
     uint64_t now = controller_time(c);
     uint64_t split_ms = s->scaling != NULL ? s->scaling->split_ms : 0;
     *in = (struct scaling_input){.stream = s,

@@ -1,6 +1,7 @@
 /* controller_store_adopt.c: adapts a backup to this cluster, proposes it as an ADOPT entry, and
  * describes the result. */
 #include "server/control/config/config.h"
+#include "server/control/limit_messages.h"
 #include "server/control/placement/placement_view.h"
 #include "server/state/map/replica_count.h"
 #include "server/state/accounts/stream_quota.h"
@@ -340,7 +341,8 @@ void store_adopt_reply(struct call *call, const struct controller_result *r)
 {
     struct controller *c = call->c;
     if (r->code != SLUICE_E_OK) {
-        call_error(call, r->code, NULL);
+        call_error(call, r->code,
+                   r->code == SLUICE_E_TOO_LARGE ? limit_explain_restore(c, call->reason) : NULL);
         return;
     }
     Sluice__StoreRestore *m =
@@ -508,6 +510,8 @@ void store_adopt_cluster(struct call *call, const struct adoption *a)
     if (code == SLUICE_E_NOT_SUPPORTED &&
         controller_level_withheld(call->c, controller_machine_level(a->machine), err, sizeof err)) {
         call_error(call, code, err);
+    } else if (code == SLUICE_E_TOO_LARGE) {
+        call_error(call, code, limit_explain_restore(call->c, err));
     } else if (code != SLUICE_E_OK) {
         err_set(err, "cannot restore the backup into this cluster: %s", sluice_error_text(code));
         call_error(call, code == SLUICE_E_CORRUPT ? SLUICE_E_REFUSED : code, err); /* no retry */
@@ -544,7 +548,9 @@ void store_adopt_stream(struct call *call, const Sluice__StoreRestore *m,
     source->stream = source->compacted = NULL;
     char err[ERR_MAX] = "";
     int code = prepare_shards(call->c, image, plan);
-    if (code == SLUICE_E_OK && plan.keep_shards) {
+    if (code == SLUICE_E_TOO_LARGE) {
+        limit_explain_restore(call->c, err);
+    } else if (code == SLUICE_E_OK && plan.keep_shards) {
         code = store_copy_adapt(call, m, image, &omitted, err);
     } else if (code == SLUICE_E_OK && plan.replacing_below != 0 && omitted.n > 0) {
         code = err_code(SLUICE_E_REFUSED, err, "the restore point lacks records of the stream");

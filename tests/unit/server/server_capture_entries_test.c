@@ -1,4 +1,4 @@
-/* The entries in a reply to STORE_CAPTURE fit into a frame, however many shards a node leads. */
+/* The entries in a reply to STORE_CAPTURE fit into a frame, even if one node leads a full cluster. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -61,10 +61,12 @@ static void test_entries_are_compressed_only_if_they_must_and_may_be(void **stat
     assert_int_equal(round_trip(100, LEVEL, 100), 0);
 }
 
-static void test_all_shards_of_a_restored_cluster_fit(void **state)
+static void test_all_shards_of_a_cluster_fit(void **state)
 {
     (void)state;
-    assert_in_range(round_trip(RESTORED_SHARDS_MAX, LEVEL, BYTES_MAX), 1, BYTES_MAX);
+    uint64_t restored = restore_shard_limit(FEATURE_LEVEL_LARGE_CLUSTERS - 1, true);
+    unsigned n = (unsigned)max_u64(CLUSTER_SHARDS_MAX, restored);
+    assert_in_range(round_trip(n, LEVEL, BYTES_MAX), 1, BYTES_MAX);
 }
 
 static void test_golden_and_truncated(void **state)
@@ -86,7 +88,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_entries_are_compressed_only_if_they_must_and_may_be),
-        cmocka_unit_test(test_all_shards_of_a_restored_cluster_fit),
+        cmocka_unit_test(test_all_shards_of_a_cluster_fit),
         cmocka_unit_test(test_golden_and_truncated),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

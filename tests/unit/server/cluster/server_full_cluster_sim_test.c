@@ -21,6 +21,8 @@ enum { TIME_SCALE = 10, LEDGER_HOUR_MS = 3600000 / TIME_SCALE, PADDING_MAX = 160
 
 static uint32_t controller_nodes = 3;
 static bool has_short_log;
+/* Simulating the higher limits on streams and shards would take several times as long. */
+static bool has_earlier_limits;
 static int padding; /* of the next policies and connections */
 
 static void tune(struct settings *s, unsigned node)
@@ -34,6 +36,7 @@ static void tune(struct settings *s, unsigned node)
     s->segment_first = 4 << 20;
     s->segment_max = 64 << 20;
     s->controller_nodes = controller_nodes;
+    s->test_features = has_earlier_limits ? FEATURE_LEVEL_LARGE_CLUSTERS - 1 : 0;
     s->stop_timeout_ms = 0; /* nodes that stop together would pass their leaderships around */
 }
 
@@ -141,7 +144,7 @@ static uint64_t send_stream(struct client *c, unsigned i)
 
 static uint64_t send_widest_stream(struct client *c, unsigned i)
 {
-    bool last = i == CLUSTER_SHARDS_MAX / STREAM_SHARDS_MAX - 1;
+    bool last = i == CLUSTER_SHARDS_MAX_EARLIER / STREAM_SHARDS_MAX - 1;
     return send_stream_of(c, "wide", i, STREAM_SHARDS_MAX - last); /* "s" has one shard */
 }
 
@@ -530,16 +533,18 @@ STORY(most_nodes_and_controller_nodes)
 
 STORY(most_streams)
 {
+    has_earlier_limits = true;
     open_cluster(w, 3);
-    CHECK(fill(w, CLUSTER_STREAMS_MAX, send_stream));
-    CHECK(w->nodes[controller_leader(w)].node->map->n_streams == CLUSTER_STREAMS_MAX);
+    CHECK(fill(w, CLUSTER_STREAMS_MAX_EARLIER, send_stream));
+    CHECK(w->nodes[controller_leader(w)].node->map->n_streams == CLUSTER_STREAMS_MAX_EARLIER);
     replace_restart_and_restore(w);
 }
 
 STORY(most_shards)
 {
+    has_earlier_limits = true;
     open_cluster(w, 3);
-    CHECK(!fill(w, CLUSTER_SHARDS_MAX / STREAM_SHARDS_MAX, send_widest_stream));
+    CHECK(!fill(w, CLUSTER_SHARDS_MAX_EARLIER / STREAM_SHARDS_MAX, send_widest_stream));
     CHECK(fill(w, 1, send_stream));
     replace_restart_and_restore(w);
 
