@@ -395,7 +395,7 @@ bool cli_wait_active(struct cli *c, const char *stream, unsigned ms)
 {
     Sluice__StreamDescribe m = SLUICE__STREAM_DESCRIBE__INIT;
     m.name = (char *)(uintptr_t)stream;
-    m.leaders = true;
+    m.leaders = m.omit_closed = true;
     uint64_t end = env_clock_ns(c->env) + ms * 1000000ull;
     while (env_clock_ns(c->env) < end) {
         Sluice__StreamReply *reply;

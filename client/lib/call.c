@@ -232,7 +232,7 @@ static void call_try(struct call *k)
         call_fail(k, code, nobody && strstr(reason, k->not_ready) == NULL ? both : reason, "");
         return;
     }
-    if (k->stream != NULL && !k->stream->known) {
+    if (k->stream != NULL && !k->stream->known && k->watch.needs == NULL) {
         call_wait(k, (k->deadline_ns - now) / 1000000u + 1); /* the watch comes first */
         stream_refresh(k->stream);
         return;
@@ -274,6 +274,11 @@ static void call_map_changed(struct stream_watch *w, int code, const char *messa
             stream_refresh(k->stream);
         }
     }
+}
+
+static bool call_needs_shard(const struct stream_watch *w, const struct shard *shard)
+{
+    return shard->id == container_of(w, struct call, watch)->shard;
 }
 
 /* ---- starting -------------------------------------------------------------------------------------------------------------- */
@@ -348,6 +353,7 @@ int client_call_for(struct sluice_client *c, struct blob *prefix, enum frame_kin
     if (o->stream != NULL) {
         k->stream = stream_get(c, o->stream);
         k->watch.changed = call_map_changed;
+        k->watch.needs = stream_keeps_shard(k->stream, k->shard) ? call_needs_shard : NULL;
         stream_watch_add(k->stream, &k->watch);
         k->watching = true;
     }

@@ -218,6 +218,9 @@ struct shard {
 
 struct stream_watch {
     void (*changed)(struct stream_watch *w, int code, const char *message); /* a refresh ended */
+    /* Returns true if the watch still needs a shard that is or was open in its map. NULL: it needs
+     * all shards. While every watch has this function, maps omit the other closed shards. */
+    bool (*needs)(const struct stream_watch *w, const struct shard *shard);
     LIST_ENTRY(stream_watch) others;
 };
 
@@ -226,7 +229,8 @@ struct stream {
     LIST_ENTRY(stream) others;
     char *name;
     unsigned refs;
-    bool known;
+    bool has_map; /* it may omit closed shards */
+    bool known;   /* it has a map with all shards */
     uint8_t id[16];
     uint32_t record_max;  /* 0: not told */
     bool allows_zstd;     /* by the cluster's feature level */
@@ -266,6 +270,8 @@ void stream_watch_remove(struct stream_watch *w);
 /* Asks a node for the map soon (at most every 50 ms); watches hear of the outcome. */
 void stream_refresh(struct stream *s);
 struct shard *stream_shard(const struct stream *s, uint32_t id);
+/* Returns true if the map has the shard, and a watch's `needs` keeps it in the following maps. */
+bool stream_keeps_shard(const struct stream *s, uint32_t id);
 /* The open shards by their first hash keys; malloc'ed. NULL: they do not hold every hash key once, as in the middle of a reshard. */
 struct shard **stream_open_shards(const struct stream *s, uint32_t *n);
 

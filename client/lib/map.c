@@ -92,6 +92,31 @@ struct shard *stream_shard(const struct stream *s, uint32_t id)
     return low < s->n_shards && s->shards[low].id == id ? &s->shards[low] : NULL;
 }
 
+bool stream_keeps_shard(const struct stream *s, uint32_t id)
+{
+    const struct shard *shard = stream_shard(s, id);
+    const struct stream_watch *lists[] = {LIST_FIRST(&s->watches), LIST_FIRST(&s->todo)};
+    for (size_t i = 0; shard != NULL && i < ARRAY_LEN(lists); i++) {
+        for (const struct stream_watch *w = lists[i]; w != NULL; w = LIST_NEXT(w, others)) {
+            if (w->needs != NULL && w->needs(w, shard)) {
+                return true;
+            }
+        }
+    }
+    return false;
+}
+
+static bool needs_all_shards(const struct stream *s)
+{
+    const struct stream_watch *w;
+    LIST_FOREACH (w, &s->watches, others) {
+        if (w->needs == NULL) {
+            return true;
+        }
+    }
+    return LIST_EMPTY(&s->watches);
+}
+
 static int shard_by_first(const void *a, const void *b)
 {
     return hash_compare(&(*(const struct shard *const *)a)->first, &(*(const struct shard *const *)b)->first);
@@ -161,9 +186,9 @@ static const char *map_take(struct stream *s, const Sluice__StreamReply *reply)
             return "the shard map has a shard without a hash key range";
         }
     }
-    bool same = s->known && memcmp(s->id, info->id.data, sizeof s->id) == 0;
+    bool same = s->has_map && memcmp(s->id, info->id.data, sizeof s->id) == 0;
     bool rewound = same && stream_map_is_rewound(s, reply);
-    if (s->known && info->map_version < s->map_version && !reply->fresh &&
+    if (s->has_map && info->map_version < s->map_version && !reply->fresh &&
         (same || s->older++ < OLDER_MAX)) {
         s->stale++;
         /* From a node that lags behind. Taken, it would open a shard again that was split or merged, and a producer would begin to number its batches anew there; or bring back a stream
@@ -215,7 +240,8 @@ static const char *map_take(struct stream *s, const Sluice__StreamReply *reply)
     partitions_update(s, info);
     zone_update_nodes(s, reply);
     memcpy(s->id, info->id.data, sizeof s->id);
-    s->known = true;
+    s->has_map = true;
+    s->known = !reply->omits_closed;
     for (size_t i = 0; i < reply->n_nodes; i++) {
         const Sluice__NodeInfo *ni = reply->nodes[i];
         if (ni->state != SLUICE__NODE_INFO__STATE__REMOVED && ni->address[0] != '\0') {
@@ -233,15 +259,23 @@ static const char *map_take(struct stream *s, const Sluice__StreamReply *reply)
     return NULL;
 }
 
-static void tell(struct stream *s, int code, const char *message)
+/* A watch that needs all shards was added after the request for a map without closed shards, and
+ * waits for the next one. Returns true if there is such a watch. */
+static bool tell(struct stream *s, int code, const char *message)
 {
+    bool skipped = false;
     LIST_MOVE(&s->todo, &s->watches, others);
     while (!LIST_EMPTY(&s->todo)) {
         struct stream_watch *w = LIST_FIRST(&s->todo);
         LIST_REMOVE(w, others);
         LIST_INSERT_HEAD(&s->watches, w, others);
-        w->changed(w, code, message);
+        if (code == 0 && !s->known && w->needs == NULL) {
+            skipped = true;
+        } else {
+            w->changed(w, code, message);
+        }
     }
+    return skipped;
 }
 
 static void refresh_done(const struct sluice_result *r, void *user)
@@ -268,7 +302,9 @@ static void refresh_done(const struct sluice_result *r, void *user)
     }
     s->failures = code == 0 ? 0 : s->failures + 1;
     s->telling = true;
-    tell(s, code, message);
+    if (tell(s, code, message) && !s->dropped) {
+        stream_refresh(s);
+    }
     s->telling = false;
     if (s->dropped) {
         stream_free(s);
@@ -287,10 +323,20 @@ static void refresh_timer(struct env_timer *t)
     m.fresh = s->stale >= STALE_MAX;
     m.leaders = s->needs_leaders;
     s->needs_leaders = false;
+    /* A shard that is open here may be closed by now, and get a batch before the reply arrives. */
+    m.omit_closed = !needs_all_shards(s);
+    m.keep = xcalloc(s->n_shards + 1, sizeof *m.keep);
+    for (size_t i = 0; m.omit_closed && i < s->n_shards; i++) {
+        if (s->shards[i].open || stream_keeps_shard(s, s->shards[i].id)) {
+            m.keep[m.n_keep++] = s->shards[i].id;
+        }
+    }
+    s->known = s->known && !m.omit_closed; /* or a new reader would see its shard disappear */
     const struct sluice_call_options o = {.timeout_ms = REFRESH_TIMEOUT_MS};
     int code = client_call_for(s->client, NULL, FRAME_STREAM_DESCRIBE, &m.base, &o, refresh_done,
                                s);
     sluice_assert(code == 0);
+    free(m.keep);
 }
 
 void stream_refresh(struct stream *s)

@@ -22,6 +22,13 @@ static void producer_task(struct env_task *t);
 static void producer_map_changed(struct stream_watch *w, int code, const char *message);
 static void producer_tick(struct env_timer *t);
 
+/* A closed shard stays in the map until its queue is resolved and its records have moved (F21). */
+static bool producer_needs_shard(const struct stream_watch *w, const struct shard *shard)
+{
+    const struct sluice_producer *p = container_of(w, struct sluice_producer, watch);
+    return p->n_queues > 0 && producer_route(p, &shard->first)->shard == shard->id;
+}
+
 /* ---- opening and closing --------------------------------------------------------------------------------------------------- */
 
 int sluice_producer_open(struct sluice_client *c, const char *stream, const struct sluice_producer_options *o, struct sluice_producer **out)
@@ -62,6 +69,7 @@ int client_producer_open_for(struct sluice_client *c, struct blob *prefix, const
     p->stream = stream_get(c, stream);
     p->rewinds = p->stream->rewinds;
     p->watch.changed = producer_map_changed;
+    p->watch.needs = producer_needs_shard;
     stream_watch_add(p->stream, &p->watch);
     env_timer_init(c->env, &p->tick, producer_tick);
     env_timer_init(c->env, &p->map_timer, partitions_poll);
@@ -70,7 +78,7 @@ int client_producer_open_for(struct sluice_client *c, struct blob *prefix, const
         memcpy(p->stream_id, o->stream_id, sizeof p->stream_id);
         p->incarnation_given = true;
     }
-    if (p->stream->known) {
+    if (p->stream->has_map) {
         producer_routes_build(p);
     } else {
         stream_refresh(p->stream);
@@ -433,7 +441,7 @@ int producer_add(struct sluice_producer *p, struct queue *q, const struct sluice
 uint32_t producer_record_max(const struct sluice_producer *p)
 {
     /* Until its map arrives, the stream may allow more than the cluster's default. */
-    uint32_t max = p->options.record_max != 0 || !p->stream->known ? p->options.record_max
+    uint32_t max = p->options.record_max != 0 || !p->stream->has_map ? p->options.record_max
                    : p->stream->record_max != 0 ? p->stream->record_max
                                                 : p->client->owner->record_max;
     return max != 0 && max < BATCH_RECORD_BYTES_MAX ? max : BATCH_RECORD_BYTES_MAX;

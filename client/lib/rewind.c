@@ -81,7 +81,8 @@ bool stream_map_is_rewound(const struct stream *s, const Sluice__StreamReply *re
     for (size_t i = 0; i < info->n_shards; i++) {
         const Sluice__ShardInfo *now = info->shards[i];
         const struct shard *before = stream_shard(s, now->shard);
-        if (before != NULL && (now->open > before->open || now->created_s != before->created_s)) {
+        if (before != NULL && (now->open > before->open || now->created_s != before->created_s ||
+                               memcmp(now->hash_first.data, before->first.b, 16) != 0)) {
             return true;
         }
         highest = now->shard > highest ? now->shard : highest;

@@ -216,10 +216,8 @@ static bool leader_knows_better(const struct call *call)
     }
     Sluice__StreamDescribe *m = sluice__stream_describe__unpack(unpack_memory(), call->len, call->message);
     const struct map_stream *s = m->stream_id.len == 16 ? cluster_map_stream_by_id(call->c->map, m->stream_id.data) : cluster_map_stream(call->c->map, m->account, m->name);
-    bool unknown = m->columns || m->fresh;
-    for (unsigned i = 0; m->leaders && s != NULL && i < s->n_shards && !unknown; i++) {
-        unknown = !s->shards[i].coming && controller_shard_leader(call->c, s->shards[i].group) == 0;
-    }
+    bool unknown =
+        m->columns || m->fresh || (m->leaders && s != NULL && describe_lacks_leader(call->c, s, m));
     sluice__stream_describe__free_unpacked(m, NULL);
     return unknown;
 }

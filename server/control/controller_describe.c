@@ -38,20 +38,57 @@ static uint64_t shard_term(const struct controller *c, uint64_t group)
 /* Memory behind one answer's shards, in one piece each. */
 struct shard_infos { Sluice__ShardInfo *infos, **list; uint32_t *replicas, *parents, *children; };
 
-/* Returns how many. */
-static size_t fill_shards(const struct controller *c, const struct map_stream *s, struct shard_infos *x)
+/* Returns the shards that a description lists, malloc'ed. `m` may be NULL. A shard that is coming
+ * is never listed, because it may be undone. */
+static const struct map_shard **select_shards(const struct map_stream *s,
+                                              const Sluice__StreamDescribe *m, size_t *n)
 {
-    size_t n = 0;
-    x->infos = xcalloc(s->n_shards, sizeof *x->infos);
-    x->list = xcalloc(s->n_shards, sizeof *x->list);
-    x->replicas = xcalloc((size_t)s->n_shards * REPLICAS_MAX, sizeof *x->replicas);
-    x->parents = xcalloc((size_t)s->n_shards * PARENTS_MAX, sizeof *x->parents);
-    x->children = xcalloc((size_t)s->n_shards * CHILDREN_MAX, sizeof *x->children);
-    for (unsigned i = 0; i < s->n_shards; i++) {
-        const struct map_shard *shard = &s->shards[i];
-        if (shard->coming) {
-            continue; /* it may be undone */
-        }
+    bool omits = m != NULL && m->omit_closed;
+    size_t most = omits ? min_u64(s->n_open + m->n_keep, s->n_shards) : s->n_shards;
+    const struct map_shard **shards = xcalloc(most + 1, sizeof(void *));
+    *n = 0;
+    for (unsigned i = 0; i < (omits ? s->n_open : s->n_shards); i++) {
+        shards[*n] = omits ? s->open[i] : &s->shards[i];
+        *n += !shards[*n]->coming;
+    }
+    for (size_t i = 0; omits && i < m->n_keep && *n < most; i++) {
+        shards[*n] = cluster_map_shard(s, m->keep[i]);
+        *n += shards[*n] != NULL && shards[*n]->closed && !shards[*n]->coming;
+    }
+    return shards;
+}
+
+bool describe_lacks_leader(const struct controller *c, const struct map_stream *s,
+                           const Sluice__StreamDescribe *m)
+{
+    size_t n, i = 0;
+    const struct map_shard **shards = select_shards(s, m, &n);
+    while (i < n && controller_shard_leader(c, shards[i]->group) != 0) {
+        i++;
+    }
+    free(shards);
+    return i < n;
+}
+
+static int compare_shard_infos(const void *a, const void *b)
+{
+    uint32_t x = (*(Sluice__ShardInfo *const *)a)->shard, y = (*(Sluice__ShardInfo *const *)b)->shard;
+    return (x > y) - (x < y);
+}
+
+/* Returns how many. */
+static size_t fill_shards(const struct controller *c, const struct map_stream *s,
+                          const Sluice__StreamDescribe *m, struct shard_infos *x)
+{
+    size_t n;
+    const struct map_shard **shards = select_shards(s, m, &n);
+    x->infos = xcalloc(n + 1, sizeof *x->infos);
+    x->list = xcalloc(n + 1, sizeof *x->list);
+    x->replicas = xcalloc((n + 1) * REPLICAS_MAX, sizeof *x->replicas);
+    x->parents = xcalloc((n + 1) * PARENTS_MAX, sizeof *x->parents);
+    x->children = xcalloc((n + 1) * CHILDREN_MAX, sizeof *x->children);
+    for (size_t i = 0; i < n; i++) {
+        const struct map_shard *shard = shards[i];
         Sluice__ShardInfo *info = &x->infos[i];
         sluice__shard_info__init(info);
         info->shard = shard->shard;
@@ -81,7 +118,11 @@ static size_t fill_shards(const struct controller *c, const struct map_stream *s
         uint32_t damaged[REPLICAS_MAX];
         unsigned n_damaged;
         info->damage = controller_damage(c, shard->group, damaged, &n_damaged);
-        x->list[n++] = info;
+        x->list[i] = info;
+    }
+    free(shards);
+    if (m != NULL && m->omit_closed) {
+        qsort(x->list, n, sizeof *x->list, compare_shard_infos);
     }
     return n;
 }
@@ -153,20 +194,9 @@ void controller_fill_nodes(const struct cluster_map *map, struct node_infos *x)
     }
 }
 
-/* They may be long, and most who ask only look for the shards. */
-static bool call_wants_columns(const struct call *call)
-{
-    if (call->kind != FRAME_STREAM_DESCRIBE) {
-        return false;
-    }
-    Sluice__StreamDescribe *m = sluice__stream_describe__unpack(unpack_memory(), call->len, call->message);
-    bool wanted = m != NULL && m->columns;
-    sluice__stream_describe__free_unpacked(m, NULL);
-    return wanted;
-}
-
-/* s NULL: the stream is gone; for a delete that is the wanted end. */
-void call_describe(struct call *call, const struct map_stream *s, uint8_t kind)
+/* `m` is NULL in the reply to a change. */
+static void describe_stream(struct call *call, const struct map_stream *s, uint8_t kind,
+                            const Sluice__StreamDescribe *m)
 {
     if (s == NULL && kind == FRAME_STREAM_CREATE_REPLY) { /* "not found" would say that nothing was done */
         call_error(call, SLUICE_E_UNKNOWN_OUTCOME,
@@ -187,11 +217,12 @@ void call_describe(struct call *call, const struct map_stream *s, uint8_t kind)
     if (s != NULL) {
         controller_fill_stream(&info, call->c->map, s);
         replicas_describe(call->c, call->c->map, s, &info);
-        info.n_shards = fill_shards(call->c, s, &shards);
+        info.n_shards = fill_shards(call->c, s, m, &shards);
+        reply.omits_closed = m != NULL && m->omit_closed;
         info.shards = shards.list;
         const struct map_resource told = call_may_read(call, s, NULL);
         tags_fill(&tags, &told, &info.n_tags, &info.tags);
-        stream_declaration_describe(&declaration, s, call_wants_columns(call), &info);
+        stream_declaration_describe(&declaration, s, m != NULL && m->columns, &info);
         topic_settings_describe(&topic, &configs, s);
         info.topic = s->n_partitions > 0 ? &topic : NULL;
         if (s->on_demand && s->scaling_paused_until_ms > env_wall_ms(call->c->o.env)) {
@@ -211,6 +242,21 @@ void call_describe(struct call *call, const struct map_stream *s, uint8_t kind)
     tags_free(&configs);
     stream_declaration_free(&declaration);
     free(nodes);
+}
+
+/* s NULL: the stream is gone; for a delete that is the wanted end. */
+void call_describe(struct call *call, const struct map_stream *s, uint8_t kind)
+{
+    describe_stream(call, s, kind, NULL);
+}
+
+static bool keeps_shards_in_order(const Sluice__StreamDescribe *m)
+{
+    size_t i = 1;
+    while (i < m->n_keep && m->keep[i - 1] < m->keep[i]) {
+        i++;
+    }
+    return i >= m->n_keep;
 }
 
 /* A job's application is listed only for a caller who may describe the job. */
@@ -239,10 +285,12 @@ static void read_list(struct call *call)
     Sluice__StreamInfo **list = xcalloc(limit, sizeof *list);
     Sluice__StreamListReply reply = SLUICE__STREAM_LIST_REPLY__INIT;
     reply.streams = list;
-    for (unsigned i = 0; i < map->n_streams; i++) {
+    for (unsigned i = cluster_map_lower_bound(map, m->account, m->after); i < map->n_streams; i++) {
         const struct map_stream *s = cluster_map_at(map, i);
-        if (strcmp(s->account, m->account) != 0 || strcmp(s->name, m->after) <= 0 ||
-            !is_listed(call, s, m->applications)) {
+        if (strcmp(s->account, m->account) != 0) {
+            break;
+        }
+        if (strcmp(s->name, m->after) == 0 || !is_listed(call, s, m->applications)) {
             continue;
         }
         if (reply.n_streams == limit) {
@@ -329,9 +377,11 @@ void call_read(struct call *call)
     Sluice__StreamDescribe *m = sluice__stream_describe__unpack(unpack_memory(), call->len, call->message);
     if (m == NULL || (m->stream_id.len != 0 && m->stream_id.len != 16)) {
         call_error(call, m == NULL ? SLUICE_E_PROTOCOL : SLUICE_E_INVALID, NULL);
+    } else if (!keeps_shards_in_order(m)) {
+        call_error(call, SLUICE_E_INVALID, "the shards in keep must be in ascending order");
     } else {
         const struct map_stream *s = m->stream_id.len == 16 ? cluster_map_stream_by_id(c->map, m->stream_id.data) : cluster_map_stream(c->map, m->account, m->name);
-        call_describe(call, s, FRAME_STREAM_DESCRIBE_REPLY);
+        describe_stream(call, s, FRAME_STREAM_DESCRIBE_REPLY, m);
     }
     if (m != NULL) {
         sluice__stream_describe__free_unpacked(m, NULL);

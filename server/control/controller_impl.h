@@ -404,6 +404,9 @@ bool call_propose(struct call *call, struct controller_entry *e, void (*applied)
 bool controller_place_shards(struct controller *c, uint32_t replicas, struct controller_entry *e);
 
 /* controller_describe.c */
+/* Returns true if this node does not know the leader of a shard that the reply would list. */
+bool describe_lacks_leader(const struct controller *c, const struct map_stream *s,
+                           const Sluice__StreamDescribe *m);
 void call_describe(struct call *call, const struct map_stream *s, uint8_t kind);
 void call_read(struct call *call); /* LIST, DESCRIBE */
 uint32_t controller_shard_leader(const struct controller *c, uint64_t group); /* node id, or 0 */

@@ -17,6 +17,7 @@ static uint64_t get_settings_version(struct query_run *q)
     Sluice__StreamDescribe m = SLUICE__STREAM_DESCRIBE__INIT;
     struct job_reply reply;
     m.name = q->hidden;
+    m.omit_closed = true;
     if (now_ms >= due_ms &&
         atomic_compare_exchange_strong(&q->describe_due_ms, &due_ms,
                                        now_ms + DESCRIBE_INTERVAL_MS) &&

@@ -342,9 +342,16 @@ static inline void fake_describe(struct fake_conn *c, const struct frame *f, uin
     bool old = k->old_maps > 0;
     k->old_maps -= old;
     info.map_version = old || gone ? 1 : k->map_version;
+    Sluice__StreamDescribe *m =
+        kind == FRAME_STREAM_DESCRIBE_REPLY ? sluice__stream_describe__unpack(NULL, f->message_len, f->message) : NULL;
+    r.omits_closed = m != NULL && m->omit_closed;
     for (unsigned i = 0; i < FAKE_SHARDS; i++) {
         struct fake_shard *s = &k->shards[i];
-        if (!s->exists || (old && i > 0)) {
+        bool listed = !r.omits_closed || s->open || old;
+        for (size_t n = 0; !listed && n < m->n_keep; n++) {
+            listed = m->keep[n] == i;
+        }
+        if (!s->exists || (old && i > 0) || !listed) {
             continue;
         }
         Sluice__ShardInfo *o = &shards[info.n_shards];
@@ -362,6 +369,7 @@ static inline void fake_describe(struct fake_conn *c, const struct frame *f, uin
         o->parents = &s->parent;
         shard_list[info.n_shards++] = o;
     }
+    sluice__stream_describe__free_unpacked(m, NULL);
     info.shards = shard_list;
     for (unsigned i = 0; i < FAKE_NODES; i++) {
         sluice__node_info__init(&nodes[i]);
