@@ -231,6 +231,7 @@ struct stream {
     unsigned refs;
     bool has_map; /* it may omit closed shards */
     bool known;   /* it has a map with all shards */
+    bool was_read; /* a watch that needs all shards was added since the last refresh began */
     uint8_t id[16];
     uint32_t record_max;  /* 0: not told */
     bool allows_zstd;     /* by the cluster's feature level */

@@ -82,7 +82,11 @@ void streams_drop(struct sluice_client *c)
     }
 }
 
-void stream_watch_add(struct stream *s, struct stream_watch *w) { LIST_INSERT_HEAD(&s->watches, w, others); }
+void stream_watch_add(struct stream *s, struct stream_watch *w)
+{
+    LIST_INSERT_HEAD(&s->watches, w, others);
+    s->was_read = s->was_read || w->needs == NULL;
+}
 
 void stream_watch_remove(struct stream_watch *w) { LIST_REMOVE(w, others); }
 
@@ -106,6 +110,7 @@ bool stream_keeps_shard(const struct stream *s, uint32_t id)
     return false;
 }
 
+/* A client that reads between its puts keeps whole maps, so that its reads do not wait for one. */
 static bool needs_all_shards(const struct stream *s)
 {
     const struct stream_watch *w;
@@ -114,7 +119,7 @@ static bool needs_all_shards(const struct stream *s)
             return true;
         }
     }
-    return LIST_EMPTY(&s->watches);
+    return s->was_read || LIST_EMPTY(&s->watches);
 }
 
 static int shard_by_first(const void *a, const void *b)
@@ -325,6 +330,7 @@ static void refresh_timer(struct env_timer *t)
     s->needs_leaders = false;
     /* A shard that is open here may be closed by now, and get a batch before the reply arrives. */
     m.omit_closed = !needs_all_shards(s);
+    s->was_read = false;
     m.keep = xcalloc(s->n_shards + 1, sizeof *m.keep);
     for (size_t i = 0; m.omit_closed && i < s->n_shards; i++) {
         if (s->shards[i].open || stream_keeps_shard(s, s->shards[i].id)) {
