@@ -181,7 +181,7 @@ struct asked {
     int code;
     enum sluice_reason reason;
     enum sluice_outcome outcome;
-    char message[256], hint[256];
+    char message[SLUICE_MESSAGE_MAX], hint[256];
     ProtobufCMessage *reply;
 };
 
@@ -255,6 +255,10 @@ static int request(struct cli *c, enum frame_kind kind, const ProtobufCMessage *
     if (a.code != 0) {
         char what[64];
         snprintf(what, sizeof what, "%s%s%s", c->command->noun, c->command->verb != NULL ? " " : "", c->command->verb != NULL ? c->command->verb : "");
+        /* The controller's limits have this code, too, but its text is about records. */
+        if (a.code == SLUICE_E_TOO_LARGE && a.hint[0] == '\0' && a.message[0] != '\0') {
+            return cli_error("%s: %s", what, a.message);
+        }
         return cli_failed(c, what, a.code, a.outcome, a.message, a.hint);
     }
     *(ProtobufCMessage **)reply_out = a.reply;

@@ -13,6 +13,9 @@
 #include "server/lane/leader_hints.h"
 #include "server/state/map/map_streams.h"
 
+/* Both lists must fit into one frame, with up to ten bytes for a hint. */
+enum { REPLY_HINTS_MAX = 200000 };
+
 static struct leader_hints *copy_hints(const uint64_t *hints, size_t n)
 {
     struct leader_hints *h = xmalloc(sizeof *h + n * sizeof h->hints[0]);
@@ -240,11 +243,11 @@ void controller_leaders_fill(const struct controller *c, Sluice__ReportReply *re
 {
     if (c->leaders.published != NULL) {
         reply->leaders = c->leaders.published->hints;
-        reply->n_leaders = c->leaders.published->n;
+        reply->n_leaders = min_u64(c->leaders.published->n, REPLY_HINTS_MAX);
     }
     if (c->out_of_sync.published != NULL) {
         reply->out_of_sync = c->out_of_sync.published->hints;
-        reply->n_out_of_sync = c->out_of_sync.published->n;
+        reply->n_out_of_sync = min_u64(c->out_of_sync.published->n, REPLY_HINTS_MAX);
     }
 }
 

@@ -221,16 +221,8 @@ static void lead_create(struct call *call)
 
 static void update_applied(struct call *call, const struct controller_result *r)
 {
-    if (r->code == SLUICE_E_LIMIT) {
-        err_set(call->reason,
-                "a stream is limited to %d stored topic settings, and all streams together to %d "
-                "MiB of tags, policies, columns and topic settings: remove some first",
-                TAGS_MAX, RESOURCES_BYTES_MAX >> 20);
-        call_error(call, r->code, call->reason);
-        return;
-    }
     if (r->code != SLUICE_E_OK) {
-        call_error(call, r->code, NULL);
+        limit_fail_update(call, r->code);
         return;
     }
     call_describe(call, cluster_map_stream_by_id(call->c->map, r->stream_id), FRAME_STREAM_UPDATE_REPLY);

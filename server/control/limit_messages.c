@@ -29,9 +29,8 @@ static const char *explain_streams(const struct controller *c, const char *actio
                                    char err[ERR_MAX])
 {
     err_set(err,
-            "%s: the cluster is limited to %u streams and has %u, of which %u are internal streams "
-            "of applications, jobs, log groups and compaction: delete some that are no longer "
-            "needed%s",
+            "%s: the cluster is limited to %u streams and has %u, including %u internal ones: "
+            "delete streams, applications, jobs or log groups%s",
             action, cluster_stream_limit(c->map->level), c->map->n_streams, c->map->n_hidden,
             describe_upgrade(c));
     return err;
@@ -101,6 +100,15 @@ void limit_fail_creation(struct call *call, int code)
     }
 }
 
+void limit_fail_update(struct call *call, int code)
+{
+    err_set(call->reason,
+            "a stream is limited to %d stored topic settings, and all streams together to %d MiB "
+            "of tags, policies, columns and topic settings: remove some first",
+            TAGS_MAX, RESOURCES_BYTES_MAX >> 20);
+    call_error(call, code, code == SLUICE_E_LIMIT ? call->reason : NULL);
+}
+
 /* ---- internal streams ---- */
 
 /* Returns the shards that the compacted copy of a stream adds to the count. */
@@ -120,16 +128,15 @@ static bool fits_internal_streams(const struct controller *c, const struct contr
         return !compacts || s == NULL || s->settings.cleanup != CLEANUP_DELETE ||
                map_stream_copy(c->map, s) != NULL ||
                limit_fits(c, 1, count_copy_shards(c, s->n_partitions),
-                          "cannot turn on compaction, which needs an internal stream", err);
+                          "cannot create the compacted copy", err);
     }
     if (internal_stream_is(e->name, INTERNAL_LOG_EVENTS)) {
-        return limit_fits(c, 2, e->shards + 1,
-                          "cannot create the log group, which needs two internal streams", err);
+        return limit_fits(c, 2, e->shards + 1, "cannot create the log group's two streams", err);
     }
     /* The state machine refuses a stream that does not fit by itself. */
     return !compacts || !fits_streams(c, 1) || !limit_fits_shards(c, e->shards) ||
            limit_fits(c, 2, e->shards + count_copy_shards(c, e->shards),
-                      "cannot create a compacted stream, which also needs an internal stream", err);
+                      "cannot create the stream with its compacted copy", err);
 }
 
 bool limit_admit_call(struct call *call, const struct controller_entry *e)

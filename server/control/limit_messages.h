@@ -21,6 +21,8 @@ const char *limit_explain_restore(const struct controller *c, char err[ERR_MAX])
 
 /* Fails a call whose stream the state machine did not create, and names the limit, if any. */
 void limit_fail_creation(struct call *call, int code);
+/* Fails a call whose change of a stream's settings the state machine refused. */
+void limit_fail_update(struct call *call, int code);
 /* Fails a call because the cluster's tags, policies and columns are at their limit. */
 void limit_fail_metadata(struct call *call);
 

@@ -43,4 +43,13 @@ status "too much warm throughput" 1 "$sluice" stream create s --mode on-demand -
 told "the reason" "needs more than 10000 shards"
 status "a stream of small shards" 0 "$sluice" stream create s --mode on-demand --warm 3
 told "it is warm from the start" "with 6 shards"
+
+status "a provisioned stream" 0 "$sluice" stream create often --shards 1
+for shards in 2 1 2 1 2 1 2 1 2 1; do
+    status "a change of its shard count" 0 "$sluice" stream update often --shards $shards
+done
+status "the eleventh change" 1 "$sluice" stream update often --shards 2
+told "the limit" "stream update: the shard count of stream often is limited to 10 changes"
+status "its advice" 0 "$sluice" stream update often --limits off
+status "the change after it" 0 "$sluice" stream update often --shards 2
 checked cli_scaling

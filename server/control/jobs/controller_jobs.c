@@ -211,8 +211,7 @@ static int create_job(struct job_change *x)
     }
     if (count_jobs(x->call->c->map->jobs) >= CLUSTER_JOBS_MAX) {
         return err_code(SLUICE_E_LIMIT, x->err,
-                        "the cluster has reached the limit of %d jobs: delete one first",
-                        CLUSTER_JOBS_MAX);
+                        "the cluster is at its limit of %d jobs: delete one", CLUSTER_JOBS_MAX);
     }
     Sluice__JobInfo next = *x->m->job;
     env_random(x->call->c->o.env, id, sizeof id);

@@ -1,4 +1,4 @@
-/* The entries in a reply to STORE_CAPTURE fit into a frame, even if one node leads a full cluster. */
+/* The entries in a reply to STORE_CAPTURE fit into a frame, even if a node leads all shards. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>

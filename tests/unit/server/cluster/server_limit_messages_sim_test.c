@@ -17,6 +17,7 @@ static void tune(struct settings *s, unsigned node)
     (void)node;
     s->test_compare_all = 0; /* leave_shards() makes the machine differ from its map */
     s->test_features = level;
+    snprintf(s->limits, sizeof s->limits, "kinesis");
 }
 
 static void open_node(struct world *w)
