@@ -538,6 +538,20 @@ void groups_close(struct groups *gs, void (*done)(void *arg), void *arg)
     env_defer(gs->o.env, &gs->later_task, on_later);
 }
 
+/* Loads what groups_stats() reads of the groups after slot `i`, since it mostly waits for memory. */
+static void prefetch_stats(const struct groups *gs, unsigned i)
+{
+    enum { NEAR = 4, FAR = 8 };
+    if (i + FAR < gs->n_groups) {
+        const struct group *far = gs->slots[i + FAR].g, *near = gs->slots[i + NEAR].g;
+        __builtin_prefetch(&far->mend);
+        __builtin_prefetch(&far->batches);
+        __builtin_prefetch(&far->raft.state);
+        __builtin_prefetch(&far->n_peers);
+        __builtin_prefetch(near->batches);
+    }
+}
+
 void groups_stats(const struct groups *gs, struct groups_stats *out)
 {
     *out = gs->stats;
@@ -547,6 +561,7 @@ void groups_stats(const struct groups *gs, struct groups_stats *out)
     out->index_bytes = journal_index_memory(gs->o.journal);
     for (unsigned i = 0; i < gs->n_groups; i++) {
         const struct group *g = gs->slots[i].g;
+        prefetch_stats(gs, i);
         uint64_t index;
         enum group_damage damage = group_damage(g, &index);
         out->index_bytes += g->batches != NULL ? batch_log_memory(g->batches) : 0;
@@ -554,7 +569,8 @@ void groups_stats(const struct groups *gs, struct groups_stats *out)
         out->damaged += (g->batches != NULL ? batch_log_damaged(g->batches) : 0) + (damage != GROUP_SOUND);
         out->closed_by_damage += damage == GROUP_ALL_COPIES_DAMAGED;
         struct group_peer peers[GROUP_MEMBERS_MAX];
-        for (unsigned k = group_leads(g) ? group_peers(g, peers, ARRAY_LEN(peers)) : 0; k-- > 0;) {
+        bool has_followers = group_leads(g) && g->n_peers > 0;
+        for (unsigned k = has_followers ? group_peers(g, peers, ARRAY_LEN(peers)) : 0; k-- > 0;) {
             out->behind += peers[k].behind;
             out->catch_up_bytes += peers[k].catch_up_bytes;
             out->lacks_bytes = peers[k].recent ? max_u64(out->lacks_bytes, peers[k].lacks_bytes) : out->lacks_bytes;

@@ -529,9 +529,8 @@ static void count_leases(const struct leases *t, uint64_t now_ms, struct applica
 struct application_stats *application_stats(struct lane *l, size_t *n)
 {
     struct application_stats *all = NULL;
-    const struct shard *s;
     *n = 0;
-    LIST_FOREACH(s, &l->shards, others)
+    FOREACH_INTERNAL_SHARD(s, l)
     {
         struct application *a = s->above != NULL && is_application(s)
                                     ? container_of(s->above, struct application, above)

@@ -168,8 +168,8 @@ int controller_open_task(struct controller *c, const struct caller *caller, cons
 /* Lane 0's links do not hear the node any more: what it was asked is asked again, of whoever leads then. */
 void controller_peer_lost(struct controller *c, uint32_t node);
 /* Counts for metrics: shards whose leader is unknown / with fewer live replicas than wanted. Exact on the controller's leader (is_leader true), else 0. */
-struct controller_stats { uint64_t streams, shards, usage_bytes, chronicle_bytes, reshards, leaderless, under_replicated, nodes, nodes_alive; bool is_leader;
-                          uint64_t streams_below_wanted, shards_pending, nodes_stalled; };
+struct controller_stats { uint64_t streams, shards, usage_bytes, chronicle_bytes, reshards, nodes, nodes_alive; bool is_leader;
+                          uint64_t streams_below_wanted, shards_pending, nodes_stalled, streams_migrating; };
 void controller_stats(const struct controller *c, struct controller_stats *out);
 /* Moves of replicas. The gauges are valid only on the controller's leader. */
 struct placement_stats {

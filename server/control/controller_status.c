@@ -17,6 +17,7 @@
 #include "server/control/placement/placement.h"
 #include "server/control/placement/stream_replicas.h"
 #include "server/tiering/control/store_control.h"
+#include "server/state/map/map_migration.h"
 #include "server/state/map/replica_count.h"
 #include "server/state/usage/usage_ledger.h"
 
@@ -97,6 +98,24 @@ static bool leads_while_stalled(const struct controller *c, uint32_t node)
     return n != NULL && n->stalled;
 }
 
+void controller_prefetch_shard(const struct controller *c, const struct map_shard *s)
+{
+    const struct actual_group *a = actual_group(c, s->group);
+    const struct replica_status *own = id_table_get(c->o.replicas, s->group);
+    if (a != NULL) {
+        __builtin_prefetch(&a->leader);
+        __builtin_prefetch(&a->peers[0]);
+        __builtin_prefetch(&a->peers[1]);
+        __builtin_prefetch(&a->before);
+        __builtin_prefetch(a->lost);
+    }
+    if (own != NULL) {
+        __builtin_prefetch(&own->leader);
+        __builtin_prefetch(&own->lost);
+    }
+    __builtin_prefetch(s->replicas);
+}
+
 void controller_look(const struct controller *c, const struct map_shard *s, struct shard_look *out)
 {
     const struct actual_group *a = actual_group(c, s->group);
@@ -161,26 +180,43 @@ static void add_rates(const struct actual_group *a, Sluice__NodeInfo *leader)
     }
 }
 
-static void add_shards(const struct controller *c, const struct cluster_map *map, struct node_infos *nodes, Sluice__ClusterStatusReply *reply)
+static void add_shard(const struct controller *c, const struct map_shard *s,
+                      const struct id_table *nodes, Sluice__ClusterStatusReply *reply)
 {
-    for (unsigned i = 0; i < map->n_streams; i++) {
-        for (unsigned k = 0; k < cluster_map_at(map, i)->n_shards; k++) {
-            const struct map_shard *s = &cluster_map_at(map, i)->shards[k];
-            struct shard_look look;
-            controller_look(c, s, &look);
-            reply->shards++;
-            reply->shards_without_leader += look.leader == 0;
-            reply->under_replicated += look.under_replicated;
-            for (size_t n = 0; n < nodes->n; n++) {
-                bool leads = look.leader != 0 && nodes->infos[n].id == look.leader;
-                nodes->infos[n].leaders += leads;
-                if (leads && controller_ready(c)) {
-                    add_rates(actual_group(c, s->group), &nodes->infos[n]);
-                }
-                nodes->infos[n].replicas += cluster_map_replica(s, nodes->infos[n].id) != NULL;
-            }
+    struct shard_look look;
+    controller_look(c, s, &look);
+    reply->shards++;
+    reply->shards_without_leader += look.leader == 0;
+    reply->under_replicated += look.under_replicated;
+    Sluice__NodeInfo *leader = look.leader != 0 ? id_table_get(nodes, look.leader) : NULL;
+    if (leader != NULL) {
+        leader->leaders++;
+        add_rates(controller_ready(c) ? actual_group(c, s->group) : NULL, leader);
+    }
+    for (const struct map_replica *r = s->replicas; r < s->replicas + s->n_replicas; r++) {
+        Sluice__NodeInfo *node = id_table_get(nodes, r->node);
+        if (node != NULL && cluster_map_replica(s, r->node) == r) {
+            node->replicas++;
         }
     }
+}
+
+static void add_shards(const struct controller *c, const struct cluster_map *map, struct node_infos *nodes, Sluice__ClusterStatusReply *reply)
+{
+    struct id_table by_id = {0};
+    for (size_t i = 0; i < nodes->n; i++) {
+        id_table_put(&by_id, nodes->infos[i].id, &nodes->infos[i]);
+    }
+    for (unsigned i = 0; i < map->n_streams; i++) {
+        const struct map_stream *s = cluster_map_at(map, i);
+        for (unsigned k = 0; k < s->n_shards; k++) {
+            if (k + PREFETCH_SHARDS < s->n_shards) {
+                controller_prefetch_shard(c, &s->shards[k + PREFETCH_SHARDS]);
+            }
+            add_shard(c, &s->shards[k], &by_id, reply);
+        }
+    }
+    id_table_deinit(&by_id);
 }
 
 /* Only the leader has the progress of the controller's replicas. */
@@ -281,15 +317,11 @@ void controller_stats(const struct controller *c, struct controller_stats *out)
     if (c->leading) {
         replicas_add_stats(c, map, out);
     }
+    out->shards = map->n_shards;
     for (unsigned i = 0; i < map->n_streams; i++) {
-        out->shards += cluster_map_at(map, i)->n_shards;
-        out->reshards += cluster_map_at(map, i)->n_reshards;
-        for (unsigned k = 0; c->leading && k < cluster_map_at(map, i)->n_shards; k++) {
-            struct shard_look look;
-            controller_look(c, &cluster_map_at(map, i)->shards[k], &look);
-            out->leaderless += look.leader == 0;
-            out->under_replicated += look.under_replicated;
-        }
+        const struct map_stream *s = cluster_map_at(map, i);
+        out->reshards += s->n_reshards;
+        out->streams_migrating += map_stream_is_migrating(s);
     }
     for (unsigned i = 0; i < map->n_nodes; i++) {
         const struct map_node *n = &map->nodes[i];

@@ -14,7 +14,6 @@
 #include "server/node/node_config.h"
 #include "server/node/node_impl.h"
 #include "server/shard/shard.h"
-#include "server/state/map/map_migration.h"
 #include "server/tiering/shard/tier_scrub.h"
 #include "server/tiering/store/lane_store.h"
 #include "server/tiering/store/store_config.h"
@@ -121,15 +120,11 @@ static void add_node(struct gather *g)
         controller_placement_stats(n->controller, &m->placement);
         m->feature_level_held = controller_holds_level(n->controller);
         m->streams = s.streams;
-        for (unsigned i = 0; n->map != NULL && i < n->map->n_streams; i++) {
-            m->streams_migrating += map_stream_is_migrating(cluster_map_at(n->map, i));
-        }
+        m->streams_migrating = s.streams_migrating;
         m->shards = s.shards;
         m->reshards = s.reshards;
         m->usage_bytes = s.usage_bytes;
         m->chronicle_bytes = s.chronicle_bytes;
-        m->leaderless = s.leaderless;
-        m->under_replicated = s.under_replicated;
         m->streams_below_wanted = s.streams_below_wanted;
         m->shards_pending = s.shards_pending;
         m->nodes = s.nodes;
@@ -138,6 +133,8 @@ static void add_node(struct gather *g)
         m->controller_leader = s.is_leader;
         if (s.is_leader) {
             health_get_stats(n->controller, &m->health);
+            m->leaderless = m->health.leaderless;
+            m->under_replicated = m->health.under_replicated;
             m->quotas = quotas_get_stats(n->controller);
         }
         m->by_stream = controller_stream_stats(n->controller, &m->n_by_stream);

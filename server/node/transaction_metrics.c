@@ -48,8 +48,10 @@ static void add_shard_delay(struct transaction_metrics *m, const struct shard *s
 
 void transaction_metrics_collect(struct transaction_metrics *m, const struct lane *l)
 {
-    for (const struct shard *s = LIST_FIRST(&l->shards); s != NULL; s = LIST_NEXT(s, others)) {
-        const struct transactions *t = s->state.transactions;
+    /* The table is several times faster to walk than the list, whose loads wait for each other. */
+    for (size_t i = 0; i < l->by_group.cap; i++) {
+        const struct shard *s = l->by_group.slots[i].value;
+        const struct transactions *t = s != NULL ? s->state.transactions : NULL;
         if (t != NULL && s->ready && l->map != NULL) {
             m->open += t->n_open;
             m->unstable += s->state.next - shard_stable_offset(s);

@@ -13,8 +13,9 @@ struct strbuf;
 void health_serve_check(struct call *call);
 
 struct health_stats {
-    unsigned status;   /* a Sluice__ClusterCheckReply__Status */
-    uint64_t findings; /* 1 << enum health_kind */
+    unsigned status;                       /* a Sluice__ClusterCheckReply__Status */
+    uint64_t findings;                     /* 1 << enum health_kind */
+    uint64_t leaderless, under_replicated; /* shards */
 };
 void health_get_stats(struct controller *c, struct health_stats *out);
 /* Appends the metrics in Prometheus's text format. */

@@ -187,7 +187,6 @@ static void gather_shard(const struct health_gathering *x, const struct map_shar
     bool led = group_led(x->c, a), is_new = s->coming || s->stream->status == STREAM_CREATING;
     bool electing = leader_change_is_pending(x->c, a);
     x->in->leaders_pending |= !is_new && leader_change_is_possible(x->c, a);
-    g->shard = s;
     g->leader = led && !electing ? position_of(x, a->leader) : HEALTH_NO_LEADER_NODE;
     g->forming = is_new || electing;
     if (led && !is_new) {
@@ -211,6 +210,7 @@ static void gather_shard(const struct health_gathering *x, const struct map_shar
     struct shard_look look;
     controller_look(x->c, s, &look);
     g->under_replicated = look.under_replicated;
+    g->leaderless = look.leader == 0;
 }
 
 static void gather_streams(const struct health_gathering *x, const struct cluster_map *map,
@@ -227,7 +227,7 @@ static void gather_streams(const struct health_gathering *x, const struct cluste
             struct health_group *g = &groups[x->in->n_groups++];
             g->wanted = (uint8_t)wanted;
             g->min_in_sync = s->shards[k].closed ? 0 : (uint8_t)min_in_sync;
-            gather_shard(x, &s->shards[k], g);
+            g->shard = &s->shards[k];
         }
     }
 }
@@ -244,7 +244,15 @@ static void gather_groups(const struct controller *c, const struct cluster_map *
     gather_controller(&x, &groups[in->n_groups++]);
     /* A finding names its first shards, which should be of streams that the operator knows. */
     gather_streams(&x, map, false, groups);
-    gather_streams(&x, map, true, groups);
+    if (map->n_hidden > 0) {
+        gather_streams(&x, map, true, groups);
+    }
+    for (size_t i = 1; i < in->n_groups; i++) {
+        if (i + PREFETCH_SHARDS < in->n_groups) {
+            controller_prefetch_shard(c, groups[i + PREFETCH_SHARDS].shard);
+        }
+        gather_shard(&x, groups[i].shard, &groups[i]);
+    }
     id_table_deinit(&x.nodes);
 }
 

@@ -2,14 +2,41 @@
 #include "proto/util/strbuf.h"
 #include "server/control/health/health_impl.h"
 
+/* Counts from the input where possible, because examining a shard is what takes the time. The input
+ * lacks the streams that are being deleted, and without a leader it lacks all. */
+static void count_unwell_shards(const struct controller *c, const struct health_input *in,
+                                struct health_stats *out)
+{
+    size_t n_shards = 0;
+    for (size_t i = 0; i < in->n_groups; i++) {
+        if (in->groups[i].shard != NULL) {
+            out->leaderless += in->groups[i].leaderless;
+            out->under_replicated += in->groups[i].under_replicated;
+            n_shards++;
+        }
+    }
+    for (unsigned i = 0; c->map != NULL && n_shards < c->map->n_shards && i < c->map->n_streams;
+         i++) {
+        const struct map_stream *s = cluster_map_at(c->map, i);
+        bool omitted = !in->has_leader || s->status == STREAM_DELETING;
+        for (unsigned k = 0; omitted && k < s->n_shards; k++) {
+            struct shard_look look;
+            controller_look(c, &s->shards[k], &look);
+            out->leaderless += look.leader == 0;
+            out->under_replicated += look.under_replicated;
+        }
+    }
+}
+
 void health_get_stats(struct controller *c, struct health_stats *out)
 {
     bool leads = controller_ready(c) && c->map != NULL && controller_majority(c, c->map);
     struct health_input *in = health_input_gather(c, leads);
     struct health_report report;
     health_evaluate(in, &report);
-    health_input_free(in);
     *out = (struct health_stats){.status = report.status};
+    count_unwell_shards(c, in, out);
+    health_input_free(in);
     for (unsigned kind = 0; kind < HEALTH_KIND_COUNT; kind++) {
         out->findings |= (uint64_t)report.findings[kind].found << kind;
     }

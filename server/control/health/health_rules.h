@@ -106,6 +106,7 @@ struct health_group {
     uint8_t min_in_sync; /* the voters that its Kafka producers need; 0: a majority */
     bool forming;        /* it is new or is changing its leader, and needs none yet */
     bool under_replicated;
+    bool leaderless; /* only for the metric, which has no exception for `forming` */
 };
 
 struct health_input {

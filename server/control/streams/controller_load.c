@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "proto/unpack.h"
+#include "server/control/controller_status.h"
 #include "server/control/streams/stream_events.h"
 #include "server/control/streams/streams_impl.h"
 
@@ -205,6 +206,9 @@ static void collect_stream_stats(const struct controller *c, const struct map_st
     snprintf(out->name, sizeof out->name, "%s", s->name);
     snprintf(out->account, sizeof out->account, "%s", s->account);
     for (unsigned i = 0; i < s->n_open; i++) {
+        if (i + PREFETCH_SHARDS < s->n_open) {
+            controller_prefetch_shard(c, s->open[i + PREFETCH_SHARDS]);
+        }
         struct scaling_shard is;
         scaling_look_at(c, s->open[i], &is);
         out->overloaded += is.overload_permille >= 10ull * percent;

@@ -35,7 +35,8 @@ static struct kafka_group_sample sample_group(const struct kafka_group *g)
 static void add_samples(const struct lane *l, bool live, struct out_buffer *samples)
 {
     const size_t limit = l->settings.stream_metrics * sizeof(struct kafka_group_sample);
-    for (const struct shard *s = LIST_FIRST(&l->shards); s != NULL; s = LIST_NEXT(s, others)) {
+    FOREACH_INTERNAL_SHARD(s, l)
+    {
         const struct kafka_groups *t = kafka_coordinator_table(s);
         for (size_t i = 0; t != NULL && i < t->groups.n && samples->len < limit; i++) {
             if (kafka_group_is_live(t->groups.at[i]) == live) {
@@ -49,7 +50,8 @@ static void add_samples(const struct lane *l, bool live, struct out_buffer *samp
 struct kafka_group_stats kafka_group_stats_collect(const struct lane *l)
 {
     struct kafka_group_stats stats = {0};
-    for (const struct shard *s = LIST_FIRST(&l->shards); s != NULL; s = LIST_NEXT(s, others)) {
+    FOREACH_INTERNAL_SHARD(s, l)
+    {
         const struct kafka_groups *t = kafka_coordinator_table(s);
         if (t == NULL) {
             continue;

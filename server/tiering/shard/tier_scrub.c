@@ -155,8 +155,9 @@ void tier_scrub_list_damage(const struct shard *s, struct damage_list **list)
 uint64_t tier_scrub_count_damage(const struct lane *l)
 {
     uint64_t n = 0;
-    for (const struct shard *s = LIST_FIRST(&l->shards); s != NULL; s = LIST_NEXT(s, others)) {
-        for (unsigned i = 0; s->tier != NULL && i < s->tier->scrub.n_findings; i++) {
+    for (size_t slot = 0; slot < l->by_group.cap; slot++) {
+        const struct shard *s = l->by_group.slots[slot].value;
+        for (unsigned i = 0; s != NULL && s->tier != NULL && i < s->tier->scrub.n_findings; i++) {
             n += s->tier->scrub.findings[i].problem != NULL;
         }
     }

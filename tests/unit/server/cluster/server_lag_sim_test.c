@@ -2,6 +2,8 @@
  * that is only moderately slow. Other replicas catch up from snapshots while the load continues. */
 #include "tests/unit/server/cluster/server_cluster_fixture.h"
 
+#include "server/control/health/health.h"
+
 enum { DEPTH = 32, RECORD = 16000, LAG = 2 << 20 };
 
 static void small_memory(struct settings *s, unsigned node)
@@ -103,7 +105,9 @@ static uint64_t under_replicated(struct world *w)
             controller_stats(w->nodes[i].node->controller, &s);
         }
         if (s.is_leader) {
-            return s.under_replicated;
+            struct health_stats health;
+            health_get_stats(w->nodes[i].node->controller, &health);
+            return health.under_replicated;
         }
     }
     CHECK(!"the controller has a leader");
