@@ -124,7 +124,7 @@ void group_list_needed_runs(struct journal *j, struct recovered_group *rec)
     uint64_t committed = rec->snapshot_index;
     void *bytes = NULL;
     struct snapshot_meta m;
-    if (journal_read_blocking(j, &rec->snapshot, &bytes) != 0) {
+    if (recovered_read_state(j, rec, &rec->snapshot, &bytes) != 0) {
         committed -= min_u64(committed, REPAIR_ENTRIES_MAX);
     } else if (group_snapshot_decode(bytes, rec->snapshot.len, &m) == 0) {
         committed = m.raft_id != rec->raft_id ? 0 : m.kept != 0 ? m.kept - 1 : committed;
@@ -136,7 +136,7 @@ void group_list_needed_runs(struct journal *j, struct recovered_group *rec)
 static int load_snapshot(struct group *g, struct recovered_group *rec)
 {
     void *bytes;
-    int rv = journal_read_blocking(g->gs->o.journal, &rec->snapshot, &bytes);
+    int rv = recovered_read_state(g->gs->o.journal, rec, &rec->snapshot, &bytes);
     if (rv != 0) {
         return rv;
     }
@@ -239,7 +239,7 @@ static int load_recovered(struct group *g, const struct recovered_group *found)
     if (base == 0 && (n == 0 || rec->entries[from].index == 2) && rec->group_data.segment != 0) {
         /* The first entry is in the group's record too. */
         void *bytes;
-        if (journal_read_blocking(j, &rec->group_data, &bytes) != 0) {
+        if (recovered_read_state(j, rec, &rec->group_data, &bytes) != 0) {
             return ENV_EXIT_DAMAGE;
         }
         const uint8_t *p = bytes;
@@ -261,7 +261,7 @@ static int load_recovered(struct group *g, const struct recovered_group *found)
         if (e->index != group_log_last(&g->log) + 1) {
             return ENV_EXIT_DAMAGE;
         }
-        rv = e->damaged ? -EIO : e->place.len > 0 ? journal_read_blocking(j, &e->place, &bytes) : 0;
+        rv = e->damaged ? -EIO : e->place.len > 0 ? recovered_read_entry(j, rec, e, &bytes) : 0;
         if (rv == 0) {
             bytes = bytes != NULL ? bytes : raft_malloc(1);
             rv = load_entry(g, e->index, e->term, e->type, bytes, e->place.len, &e->place, e->a, e->b);

@@ -11,7 +11,7 @@ static int replay_snapshot(struct journal *j, const struct recovered_group *rec,
 {
     void *bytes = NULL;
     struct snapshot_meta m;
-    int rc = journal_read_blocking(j, &rec->snapshot, &bytes);
+    int rc = recovered_read_state(j, rec, &rec->snapshot, &bytes);
     if (rc == 0 && group_snapshot_decode(bytes, rec->snapshot.len, &m) != 0) {
         rc = -EIO;
     }
@@ -44,7 +44,7 @@ int group_replay(struct journal *j, struct recovered_group *rec, const struct gr
         void *bytes = NULL;
         bool follows = e->index == out->index + 1 || e->index == 2; /* 1 is a configuration */
         if (!follows || (e->type == RAFT_COMMAND &&
-                         (e->damaged || journal_read_blocking(j, &e->place, &bytes) != 0))) {
+                         (e->damaged || recovered_read_entry(j, rec, e, &bytes) != 0))) {
             out->skipped = rec->n_entries - i;
             return 0;
         }

@@ -579,7 +579,7 @@ void journal_collect(struct journal *j)
         j->carry->budget = JOURNAL_CARRY_PER_CALL;
         carry_step(j->carry);
     }
-    uint64_t checks = 0;
+    uint64_t checks = j->collect_debt;
     size_t seen = 0;
     while (seen < j->n_segments && checks < JOURNAL_CHECKS_PER_CALL) {
         if (j->collect_cursor >= j->n_segments) {
@@ -597,6 +597,7 @@ void journal_collect(struct journal *j)
             j->collect_cursor++;
         }
     }
+    j->collect_debt = checks - min_u64(checks, JOURNAL_CHECKS_PER_CALL);
     carry_smallest(j, true);
     carry_smallest(j, false);
     holes_make(j);

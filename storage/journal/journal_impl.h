@@ -13,6 +13,7 @@
  * journal_rewrite.c  recovery after an I/O error
  * journal_witness.c  the file that says up to where the journal was durable, and what of it is missing
  * journal_replay.c   recovery: directory entries in the order of jseq -> what each group has
+ * journal_preload.c  recovery: reads state records and logs in the order of the disk
  * journal_collect.c  frees and carries forward
  * journal_holes.c    gives the dead parts of segments back to the file system
  * journal_pack.c     replaces sealed segments by packed copies
@@ -90,8 +91,9 @@ struct segment {
     uint32_t footer_pos;          /* 0: no footer, then dir stays in memory until it is indexed */
     struct jf_dirent *dir;
     size_t n_dir, cap_dir;
-    struct segment_group *groups; /* by group */
-    size_t n_groups, cap_groups;
+    struct segment_group *groups; /* the first n_merged and the others are each sorted by group */
+    size_t n_groups, cap_groups, n_merged;
+    uint64_t record_bytes;        /* the sum of their bytes */
     unsigned live_states;         /* state records whose newest number lies here */
     uint64_t state_bytes;         /* of these */
     unsigned live_truncates;      /* truncates whose newest copy lies here */
@@ -336,6 +338,7 @@ struct journal {
     journal_ride_fn ride;
     journal_damaged_fn damaged;
     size_t collect_cursor;
+    uint64_t collect_debt;         /* checks by which earlier calls have exceeded their budget */
     struct carry *carry;
     struct carried *carried;       /* copies being made or on their way */
     struct punch *punch;           /* a segment in which holes are being made */
@@ -373,6 +376,10 @@ static inline uint64_t segment_position(const struct segment *s, uint32_t pos) {
 static inline bool kind_is_state(unsigned kind)
 {
     return kind == JOURNAL_TERM || kind == JOURNAL_SNAPSHOT || kind == JOURNAL_TRIM || kind == JOURNAL_GROUP || kind == JOURNAL_NOTE;
+}
+static inline struct place state_place(const struct state_record *r)
+{
+    return (struct place){.segment = r->segment, .pos = r->d.pos, .len = r->d.len, .crc = r->d.crc};
 }
 static inline bool kind_is_stored(unsigned kind) { return kind == JOURNAL_ENTRY || kind == JOURNAL_BATCH; }
 
@@ -434,6 +441,7 @@ struct segment *segment_find(const struct journal *j, uint64_t number);
 struct segment *segment_add(struct journal *j, uint64_t number);
 void segment_remove(struct journal *j, struct segment *s);
 void segment_note(struct segment *s, const struct jf_dirent *d);       /* adds to the summary */
+const struct segment_group *segment_group_find(const struct segment *s, uint64_t group);
 void segment_note_run(struct segment *s, const struct index_run *run);
 void segment_dir_add(struct segment *s, const struct jf_dirent *d);
 /* Begins the next segment: its header waits in the queue of units. need: bytes that the first block and the footer take at least. */
@@ -494,7 +502,6 @@ void pool_tick(struct journal *j);
 
 /* journal_state.c */
 struct journal_group *group_find(const struct journal *j, uint64_t group); /* NULL: unknown */
-const struct segment_group *segment_group_find(const struct segment *s, uint64_t group);
 struct journal_group *group_get(struct journal *j, uint64_t group);   /* creates */
 /* Where the newest state record of d's group, kind (and note) is kept; NULL if d is not a state record. */
 struct state_record *state_of(struct journal *j, const struct jf_dirent *d);
@@ -554,6 +561,12 @@ struct recovered_entry recovered_entry_of(const struct jf_dirent *d, uint64_t se
 /* Fills rec and the journal's own state. 0 or -errno. */
 int replay_run(struct journal *j, struct replay *r, struct recovered *rec);
 void replay_free(struct replay *r);
+
+/* journal_preload.c; both block */
+/* Reads the bytes of the newest state records. Their `data` stays NULL if they are damaged. */
+void preload_states(struct journal *j);
+/* Reads the entries above the snapshots from packed segments, for recovered_read_entry(). */
+void preload_entries(struct journal *j, const struct recovered *rec);
 
 /* journal_rewrite.c: what was accepted of the tail goes into a fresh segment, and the tail is deleted. replay's entries move along. */
 int rewrite_tail(struct journal *j, struct replay *replay, struct segment *old);

@@ -1,6 +1,6 @@
 /* journal_index.h: the journal's index files, as batch logs and Raft groups use them.
  *
- * Everything runs on the journal's loop. Only journal_list_runs() blocks. */
+ * Everything runs on the journal's loop. Only the functions for recovery block. */
 #ifndef SLUICE_JOURNAL_INDEX_H
 #define SLUICE_JOURNAL_INDEX_H
 
@@ -22,8 +22,20 @@ struct recovered_runs {
     size_t n;
     struct recovered_move *moves; /* batches that were carried before the group started */
     size_t n_moves, cap_moves;
+    /* The bytes of the entries from the index `preloaded_from` on. Each may be NULL. */
+    void **preloaded;
+    uint64_t preloaded_from;
+    size_t n_preloaded;
     bool released;
 };
+
+/* Like journal_read_blocking() for one of the group's entries. The first call takes the bytes that
+ * recovery has read in advance, if there are any. */
+int recovered_read_entry(struct journal *j, const struct recovered_group *g,
+                         const struct recovered_entry *e, void **out);
+/* Like journal_read_blocking() for g->snapshot or g->group_data, but from memory if possible. */
+int recovered_read_state(struct journal *j, const struct recovered_group *g,
+                         const struct place *place, void **out);
 
 /* Moves the entries of every run that reaches above `index` to g->entries, which it reallocates.
  * Blocks, and must precede the first journal_collect(). Returns 0, or -EIO with g unchanged. */
@@ -33,7 +45,7 @@ uint64_t recovered_runs_last_index(const struct recovered_group *g);
 /* Records a carried batch for a later batch_log_recover(). */
 void recovered_runs_note_move(const struct recovered_group *g, const struct journal_record *r,
                               const struct place *from, const struct place *to);
-/* Frees the runs once the group has started or cannot start. */
+/* Frees the runs and the preloaded entries once the group has started or cannot start. */
 void recovered_runs_release(const struct recovered_group *g);
 
 /* ---- replacing locators with runs ---- */

@@ -465,6 +465,10 @@ void recovered_runs_release(const struct recovered_group *g)
     if (g->runs != NULL) {
         free(g->runs->runs);
         free(g->runs->moves);
+        for (size_t i = 0; i < g->runs->n_preloaded; i++) {
+            free(g->runs->preloaded[i]);
+        }
+        free(g->runs->preloaded);
         *g->runs = (struct recovered_runs){.released = true};
     }
 }

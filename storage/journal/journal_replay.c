@@ -46,10 +46,14 @@ void replay_free(struct replay *r)
     r->n_runs = r->cap_runs = 0;
 }
 
-/* Of equal jseq the best copy comes last: undamaged, in the newest segment. */
+/* Groups are independent, so they are replayed in the order of their ids, and their sorted tables
+ * only grow at the end. Of equal jseq the best copy comes last: undamaged, in the newest segment. */
 static int compare_replay(const void *a, const void *b)
 {
     const struct replay_entry *x = a, *y = b;
+    if (x->d.group != y->d.group) {
+        return x->d.group < y->d.group ? -1 : 1;
+    }
     if (x->d.jseq != y->d.jseq) {
         return x->d.jseq < y->d.jseq ? -1 : 1;
     }
@@ -89,7 +93,7 @@ struct recovered_entry recovered_entry_of(const struct jf_dirent *d, uint64_t se
 static void push(struct stored_list *l, const struct replay_entry *p)
 {
     if (l->n == l->cap) {
-        l->cap = l->cap > 0 ? 2 * l->cap : 16;
+        l->cap = l->cap > 0 ? 2 * l->cap : 4;
         l->items = xrealloc(l->items, l->cap * sizeof *l->items);
     }
     const struct jf_dirent *d = &p->d;
@@ -134,8 +138,8 @@ static void replay_one(struct journal *j, struct replay_groups *gs, const struct
     }
 }
 
-/* Bytes of the newest state record. False: damaged. */
-static bool load_state(struct journal *j, struct state_record *r)
+/* Counts a newest state record in its segment. Returns false if its bytes are damaged. */
+static bool count_state(struct journal *j, const struct state_record *r)
 {
     if (r->segment == 0) {
         return true;
@@ -144,22 +148,11 @@ static bool load_state(struct journal *j, struct state_record *r)
     sluice_assert(s != NULL);
     s->live_states++;
     s->state_bytes += jf_record_length(r->d.len);
-    if (r->d.len == 0) {
+    if (r->d.len == 0 || r->data != NULL) {
         return true;
     }
-    r->data = malloc(r->d.len);
-    if (r->data != NULL && journal_pread(j, s, r->data, r->d.len, r->d.pos, r->d.crc) == 0) {
-        return true;
-    }
-    free(r->data);
-    r->data = NULL;
     s->damaged = true; /* a carried copy would have a checksum that fits the damage */
     return false;
-}
-
-static struct place state_place(const struct state_record *r)
-{
-    return (struct place){.segment = r->segment, .pos = r->d.pos, .len = r->d.len, .crc = r->d.crc};
 }
 
 static int compare_batches(const void *a, const void *b)
@@ -275,6 +268,15 @@ static int compare_notes(const void *a, const void *b)
     return x->note < y->note ? -1 : x->note > y->note;
 }
 
+/* Adds the groups up to `last` that have runs. *next is the first run that was not visited yet. */
+static void add_run_groups(struct replay_groups *gs, const struct replay *r, uint64_t last,
+                           size_t *next)
+{
+    for (; *next < r->n_runs && replay_run_group(r, *next) <= last; ++*next) {
+        replay_group_get(gs, replay_run_group(r, *next));
+    }
+}
+
 int replay_run(struct journal *j, struct replay *r, struct recovered *rec)
 {
     struct replay_groups gs = {0};
@@ -282,27 +284,28 @@ int replay_run(struct journal *j, struct replay *r, struct recovered *rec)
     if (e != 0) {
         return e;
     }
-    for (size_t i = 0; i < r->n_runs; i++) {
-        replay_group_get(&gs, replay_run_group(r, i));
-    }
     if (r->n > 0) {
         qsort(r->entries, r->n, sizeof *r->entries, compare_replay);
     }
+    size_t next_run = 0;
     for (size_t i = 0; i < r->n; i++) {
         struct replay_entry *p = &r->entries[i];
+        add_run_groups(&gs, r, p->d.group, &next_run);
         if (p->segment->state != SEGMENT_ACTIVE) {
             segment_note(p->segment, &p->d); /* what is in the active one was noted when it was put there */
         }
         if (p->d.kind == JOURNAL_TRUNCATE && !p->implied) {
             truncate_note(j, p->segment, &p->d);
         }
-        if (i + 1 == r->n || r->entries[i + 1].d.jseq != p->d.jseq) {
+        if (i + 1 == r->n || p[1].d.jseq != p->d.jseq || p[1].d.group != p->d.group) {
             replay_one(j, &gs, p);
         }
     }
+    add_run_groups(&gs, r, UINT64_MAX, &next_run);
+    preload_states(j);
     for (size_t i = 0; i < j->n_groups; i++) {
         for (size_t k = 0; k < STATE_SLOTS; k++) {
-            if (!load_state(j, &j->groups[i].state[k])) {
+            if (!count_state(j, &j->groups[i].state[k])) {
                 replay_group_get(&gs, j->groups[i].group)->damaged |= 1u << k;
             }
         }
@@ -317,10 +320,11 @@ int replay_run(struct journal *j, struct replay *r, struct recovered *rec)
     }
     free(gs.items);
     index_finish_replay(j, r, rec);
+    preload_entries(j, rec);
     rec->notes = xcalloc(j->n_notes, sizeof *rec->notes);
     for (size_t i = 0; i < j->n_notes; i++) {
         struct state_record *s = &j->notes[i].state;
-        if (!load_state(j, s)) {
+        if (!count_state(j, s)) {
             continue; /* a damaged note is as good as none; what it said is asked for again */
         }
         rec->notes[rec->n_notes++] = (struct recovered_note){.note = j->notes[i].note, .index = s->d.index, .term = s->d.term, .b = s->d.b, .place = state_place(s)};

@@ -302,12 +302,8 @@ bool scan_footer(struct journal *j, struct segment *s, uint64_t end, struct jf_d
 
 static bool may_hold(const struct segment *s, uint64_t group, uint64_t index)
 {
-    for (size_t i = 0; i < s->n_groups; i++) {
-        if (s->groups[i].group == group) {
-            return s->groups[i].index_max >= index;
-        }
-    }
-    return false;
+    const struct segment_group *g = segment_group_find(s, group);
+    return g != NULL && g->index_max >= index;
 }
 
 bool journal_find(struct journal *j, uint64_t group, uint64_t index, uint64_t term, unsigned skip, struct place *out)

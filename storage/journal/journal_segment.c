@@ -4,6 +4,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "proto/util/array.h"
 #include "proto/util/lower_bound.h"
 #include "storage/journal/journal_index_impl.h"
 
@@ -68,19 +69,60 @@ void segment_dir_add(struct segment *s, const struct jf_dirent *d)
     s->dir[s->n_dir++] = *d;
 }
 
+/* Returns the position in the sorted range [from, to) at which the group is or belongs. */
+static size_t group_position(const struct segment *s, size_t from, size_t to, uint64_t group)
+{
+    return from + LOWER_BOUND(i, to - from, s->groups[from + i].group < group);
+}
+
+/* Returns n_groups if the segment has no records of the group. */
+static size_t group_index(const struct segment *s, uint64_t group)
+{
+    size_t at = group_position(s, 0, s->n_merged, group);
+    if (at == s->n_merged || s->groups[at].group != group) {
+        at = group_position(s, s->n_merged, s->n_groups, group);
+    }
+    return at < s->n_groups && s->groups[at].group == group ? at : s->n_groups;
+}
+
+const struct segment_group *segment_group_find(const struct segment *s, uint64_t group)
+{
+    size_t at = group_index(s, group);
+    return at < s->n_groups ? &s->groups[at] : NULL;
+}
+
+static void merge_groups(struct segment *s)
+{
+    size_t n = s->n_groups - s->n_merged, end = s->n_merged;
+    struct segment_group *recent = xmalloc(n * sizeof *recent);
+    memcpy(recent, s->groups + end, n * sizeof *recent);
+    for (; n > 0; n--) {
+        size_t at = group_position(s, 0, end, recent[n - 1].group);
+        memmove(s->groups + at + n, s->groups + at, (end - at) * sizeof *recent);
+        s->groups[at + n - 1] = recent[n - 1];
+        end = at;
+    }
+    free(recent);
+    s->n_merged = s->n_groups;
+}
+
+/* New groups collect in a short range, so that an insertion does not move all the others. */
 static struct segment_group *segment_group_get(struct segment *s, uint64_t group)
 {
-    size_t lo = LOWER_BOUND(i, s->n_groups, s->groups[i].group < group);
-    if (lo == s->n_groups || s->groups[lo].group != group) {
-        if (s->n_groups == s->cap_groups) {
-            s->cap_groups = s->cap_groups > 0 ? 2 * s->cap_groups : 8;
-            s->groups = xrealloc(s->groups, s->cap_groups * sizeof *s->groups);
-        }
-        memmove(s->groups + lo + 1, s->groups + lo, (s->n_groups - lo) * sizeof *s->groups);
-        s->n_groups++;
-        s->groups[lo] = (struct segment_group){.group = group, .jseq_min = UINT64_MAX};
+    size_t at = group_index(s, group);
+    if (at < s->n_groups) {
+        return &s->groups[at];
     }
-    return &s->groups[lo];
+    size_t n_recent = s->n_groups - s->n_merged;
+    if (n_recent * n_recent > s->n_merged) {
+        merge_groups(s);
+    }
+    ARRAY_GROW(s->groups, s->n_groups, s->cap_groups, 8);
+    at = group_position(s, s->n_merged, s->n_groups, group);
+    memmove(s->groups + at + 1, s->groups + at, (s->n_groups - at) * sizeof *s->groups);
+    s->n_groups++;
+    s->groups[at] = (struct segment_group){.group = group, .jseq_min = UINT64_MAX};
+    return &s->groups[at];
 }
 
 void segment_note_run(struct segment *s, const struct index_run *run)
@@ -92,6 +134,7 @@ void segment_note_run(struct segment *s, const struct index_run *run)
     }
     g->end_max = max_u64(g->end_max, run->offset + run->count);
     g->bytes += run->stored_bytes;
+    s->record_bytes += run->stored_bytes;
 }
 
 void segment_note(struct segment *s, const struct jf_dirent *d)
@@ -107,16 +150,14 @@ void segment_note(struct segment *s, const struct jf_dirent *d)
     if (d->b > 0) {
         g->end_max = max_u64(g->end_max, d->a + d->b);
     }
-    g->bytes += jf_record_length(d->len) + 2 * JF_DIRENT_SIZE;
+    uint64_t bytes = jf_record_length(d->len) + 2 * JF_DIRENT_SIZE;
+    g->bytes += bytes;
+    s->record_bytes += bytes;
 }
 
 uint64_t segment_record_bytes(const struct segment *s)
 {
-    uint64_t sum = 0;
-    for (size_t i = 0; i < s->n_groups; i++) {
-        sum += s->groups[i].bytes;
-    }
-    return sum;
+    return s->record_bytes;
 }
 
 void segment_put_manifest(struct journal *j)

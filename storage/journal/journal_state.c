@@ -149,12 +149,6 @@ void truncate_note(struct journal *j, struct segment *s, const struct jf_dirent 
     }
 }
 
-const struct segment_group *segment_group_find(const struct segment *s, uint64_t group)
-{
-    size_t lo = LOWER_BOUND(i, s->n_groups, s->groups[i].group < group);
-    return lo < s->n_groups && s->groups[lo].group == group ? &s->groups[lo] : NULL;
-}
-
 bool truncate_is_live(const struct journal *j, uint64_t group, const struct journal_truncate *t)
 {
     for (size_t i = 0; i < j->n_segments; i++) {

@@ -1,6 +1,8 @@
 /* pack_file.c: see pack_file.h. */
 #include "storage/journal/pack/pack_file.h"
 
+#include "proto/util/lower_bound.h"
+
 enum {
     CRC_SIZE = 4,
     TABLE_HEADER_SIZE = 12 + JF_BLOCK_HEADER_SIZE,
@@ -168,6 +170,7 @@ static int load_frame(struct pack_reader *r, const struct pack_frame_ref *ref)
     int error;
     uint8_t *meta = read_either_copy(r, r->table->salt, copies, meta_length(ref), &error);
     if (meta != NULL) {
+        r->decoded++;
         r->frame = pack_frame_decode(meta, meta_length(ref), r->table->salt, r->table->position);
     }
     free(meta);
@@ -237,10 +240,9 @@ ssize_t pack_read(struct pack_reader *r, void *buf, size_t n, uint64_t pos)
     const struct pack_range out = {buf, pos, min_u64(pos + n, t->end)};
     memset(buf, 0, out.end - pos);
     int error = 0;
-    for (size_t i = 0; i < t->n_frames && error == 0; i++) {
-        if (overlaps(&out, t->frames[i].pos, t->frames[i + 1].pos)) {
-            error = read_blocks(r, &t->frames[i], &out);
-        }
+    size_t first = LOWER_BOUND(i, t->n_frames, t->frames[i + 1].pos <= pos);
+    for (size_t i = first; i < t->n_frames && t->frames[i].pos < out.end && error == 0; i++) {
+        error = read_blocks(r, &t->frames[i], &out);
     }
     error = error == 0 ? read_footer(r, &out) : error;
     return error != 0 ? error : (ssize_t)(out.end - pos);

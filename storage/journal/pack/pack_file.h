@@ -40,6 +40,7 @@ struct pack_reader {
     const struct pack_table *table; /* NULL: the file is not packed */
     bool check_copies;              /* also read second copies that are not needed */
     bool degraded;                  /* out: a copy of some metadata is bad */
+    uint64_t decoded;               /* out: counts the frames that were decoded */
     struct pack_frame *frame;       /* the last one used */
 };
 

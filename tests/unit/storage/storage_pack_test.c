@@ -3,6 +3,7 @@
 
 #include "proto/batch_layout.h"
 #include "storage/journal/journal_impl.h"
+#include "storage/journal/pack/pack_writer.h"
 #include "tests/unit/golden.h"
 
 #define FIRST_SEGMENT DIR_NAME "/seg-0000000000000001"
@@ -70,7 +71,7 @@ static unsigned count_unreadable(struct world *w)
         CHECK(!g->lost);
         for (size_t i = 0; i < g->n_entries; i++, listed++) {
             void *bytes = NULL;
-            unreadable += journal_read_blocking(w->j, &g->entries[i].place, &bytes) != 0;
+            unreadable += recovered_read_entry(w->j, g, &g->entries[i], &bytes) != 0;
             free(bytes);
         }
     }
@@ -95,6 +96,81 @@ STORY(every_range_reads_as_before)
         CHECK(got == (ssize_t)min_u64(n, size - pos));
         CHECK(memcmp(after, before + pos, (size_t)got) == 0);
     }
+}
+
+static void free_append(struct journal_append *a)
+{
+    free(a);
+}
+
+/* Records are written in an order that is unrelated to the ids of their groups. */
+static void put_to_each_group(struct world *w, unsigned groups, struct journal_record record)
+{
+    for (unsigned i = 0; i < groups; i++) {
+        struct journal_append *a = xcalloc(1, sizeof *a + sizeof(uint64_t));
+        a->record = record;
+        a->done = free_append;
+        a->record.group = 1 + i * 7919 % groups;
+        a->record.data = memcpy(a + 1, &a->record.group, sizeof(uint64_t));
+        a->record.len = sizeof(uint64_t);
+        journal_append(w->j, a);
+        if (i % PER_BLOCK == 0) {
+            world_run_ms(w, 5);
+        }
+    }
+}
+
+static void check_and_free(void *bytes, uint64_t group)
+{
+    CHECK(memcmp(bytes, &group, sizeof group) == 0);
+    free(bytes);
+}
+
+static void need_everything(void *arg, uint64_t group, struct journal_needs *needs)
+{
+    (void)arg;
+    (void)group;
+    *needs = (struct journal_needs){0};
+}
+
+STORY(a_start_decodes_each_frame_at_most_twice)
+{
+    enum { GROUPS = 1500, LAST_INDEX = 5 };
+    struct world *w = world_new(seed);
+    w->o.segment_first = w->o.segment_max = SEGMENT_BYTES;
+    w->o.index = true;
+    w->o.test_disable = JOURNAL_TEST_PACK_DELAY;
+    world_start(w);
+    put_to_each_group(w, GROUPS, (struct journal_record){.kind = JOURNAL_GROUP, .a = 1});
+    put_to_each_group(w, GROUPS, (struct journal_record){.kind = JOURNAL_SNAPSHOT, .index = 1});
+    for (uint64_t i = 2; i <= LAST_INDEX; i++) {
+        put_to_each_group(w, GROUPS, (struct journal_record){.kind = JOURNAL_ENTRY, .index = i});
+    }
+    journal_set_owner(w->j, w, need_everything, NULL, NULL);
+    journal_allow_packing(w->j);
+    collect_for(w, 30);
+    restart(w);
+    CHECK(w->rec->n_groups == GROUPS);
+    CHECK(stats_of(w).packed_segments >= 3);
+    uint64_t frames = 0;
+    for (const struct recovered_group *g = w->rec->groups; g < w->rec->groups + GROUPS; g++) {
+        void *bytes;
+        CHECK(g->n_entries == LAST_INDEX - 1);
+        CHECK(recovered_read_state(w->j, g, &g->snapshot, &bytes) == 0);
+        check_and_free(bytes, g->group);
+        CHECK(recovered_read_state(w->j, g, &g->group_data, &bytes) == 0);
+        check_and_free(bytes, g->group);
+        for (const struct recovered_entry *e = g->entries; e < g->entries + g->n_entries; e++) {
+            CHECK(recovered_read_entry(w->j, g, e, &bytes) == 0);
+            check_and_free(bytes, g->group);
+            CHECK(segment_group_find(segment_find(w->j, e->place.segment), g->group) != NULL);
+        }
+    }
+    for (size_t i = 0; i < w->j->n_segments; i++) {
+        const struct segment *s = w->j->segments[i];
+        frames += s->packed != NULL ? s->packed->n_frames : 0;
+    }
+    CHECK(w->j->loop_reader.decoded <= 2 * frames);
 }
 
 STORY(f6_a_lost_page_costs_only_the_data_in_it)
@@ -390,6 +466,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(every_range_reads_as_before),
+        cmocka_unit_test(a_start_decodes_each_frame_at_most_twice),
         cmocka_unit_test(f6_a_lost_page_costs_only_the_data_in_it),
         cmocka_unit_test(f6_losing_both_copies_is_reported),
         cmocka_unit_test(the_scrubber_restores_a_lost_copy),
