@@ -3,6 +3,7 @@
 #include "proto/internal_stream.h"
 #include "server/state/accounts/deleted_principals.h"
 #include "server/state/map/map_compaction.h"
+#include "server/state/map/map_streams.h"
 #include "server/state/restore/restore_copy.h"
 
 static bool is_backed_up(const struct controller *c, const struct map_stream *s)
@@ -74,24 +75,33 @@ static void doubt_final_versions(struct backup_catalog *catalog, const struct cl
     }
 }
 
+static void note_if_deleted(struct controller *c, const struct map_change *change)
+{
+    struct backup_catalog *catalog = &c->store->rounds.catalog;
+    const struct map_stream *s = change->before;
+    const struct internal_kind *kind = internal_stream_find(s->name, NULL);
+    if ((kind == NULL || kind->backup == INTERNAL_BACKUP_WITH_OWNER) &&
+        cluster_map_stream_by_id(change->later, s->id) == NULL &&
+        backup_table_find_stream(&catalog->table, s->id) != NULL) {
+        forget_deleted(catalog, s->id);
+        struct map_stream *copy = machine_stream_copy(s);
+        principals_retire_between(copy, change->earlier, change->later);
+        backup_catalog_add_deleted(catalog, copy, controller_time(c));
+        machine_stream_free(copy);
+    }
+}
+
 void store_catalog_note_deleted(struct controller *c)
 {
     struct store_rounds *x = &c->store->rounds;
     struct cluster_map *before = x->catalog_map, *map = controller_fresh_map(c);
-    if (before != NULL) {
+    if (before != NULL && before != map) {
         doubt_final_versions(&x->catalog, before, map);
-    }
-    for (unsigned i = 0; before != NULL && before != map && i < before->n_streams; i++) {
-        const struct map_stream *s = cluster_map_at(before, i);
-        const struct internal_kind *kind = internal_stream_find(s->name, NULL);
-        if ((kind == NULL || kind->backup == INTERNAL_BACKUP_WITH_OWNER) &&
-            cluster_map_stream_by_id(map, s->id) == NULL &&
-            backup_table_find_stream(&x->catalog.table, s->id) != NULL) {
-            forget_deleted(&x->catalog, s->id);
-            struct map_stream *copy = machine_stream_copy(s);
-            principals_retire_between(copy, before, map);
-            backup_catalog_add_deleted(&x->catalog, copy, controller_time(c));
-            machine_stream_free(copy);
+        struct map_change change = {.earlier = before, .later = map};
+        while (cluster_map_next_change(&change)) {
+            if (change.before != NULL) {
+                note_if_deleted(c, &change);
+            }
         }
     }
     x->catalog_map = cluster_map_ref(map);

@@ -162,6 +162,7 @@ static bool must_wait(struct controller *c, const struct map_stream *s, struct g
     }
     bool useful = v.open == 0 && v.leaderless < v.lacking && !c->store->config.m->paused;
     /* Beyond the rate limit, only records are worth a round, and not recent settings. */
+    d->demand.budget = v.has_all_records ? GUARD_BUDGET_QUIET_DELETIONS : GUARD_BUDGET_DELETIONS;
     if (useful && !store_guard_request_round(c, &d->demand) && v.has_all_records) {
         return false;
     }

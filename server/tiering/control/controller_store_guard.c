@@ -19,7 +19,10 @@ enum {
 
 static const struct {
     uint64_t interval_ms, burst;
-} limits[GUARD_BUDGETS] = {[GUARD_BUDGET_CHANGES] = {2000, 30}, [GUARD_BUDGET_TRIMS] = {4000, 10}};
+} limits[GUARD_BUDGETS] = {[GUARD_BUDGET_CHANGES] = {2000, 30},
+                           [GUARD_BUDGET_TRIMS] = {4000, 10},
+                           [GUARD_BUDGET_DELETIONS] = {2000, 5},
+                           [GUARD_BUDGET_QUIET_DELETIONS] = {10000, 5}};
 
 struct guard_waiter {
     TAILQ_ENTRY(guard_waiter) next;
@@ -78,8 +81,7 @@ bool store_guard_request_round(struct controller *c, struct guard_demand *d)
 {
     struct store_guard *g = c->store->guard;
     uint64_t now = controller_now(c);
-    enum guard_budget budget =
-        d->reason == BACKUP_BEFORE_TRIM ? GUARD_BUDGET_TRIMS : GUARD_BUDGET_CHANGES;
+    enum guard_budget budget = d->budget;
     bool joins = g->requested_ms == now;
     bool due = now >= d->retry_ms && c->store->rounds.phase == ROUND_IDLE;
     if (!joins && due && quota_wait_ms(&g->budgets[budget], limits[budget].interval_ms, now) > 0) {
@@ -165,6 +167,7 @@ static void add_waiter(struct call *call, const struct map_stream *stream, uint6
                                .demand = {.reason = reason, .began_ms = controller_now(c)},
                                .whole = stream == NULL,
                                .since_ms = since_ms};
+    w->demand.budget = reason == BACKUP_BEFORE_TRIM ? GUARD_BUDGET_TRIMS : GUARD_BUDGET_CHANGES;
     if (stream != NULL) {
         memcpy(w->stream_id, stream->id, sizeof w->stream_id);
     }

@@ -7,13 +7,21 @@
 #include "server/tiering/control/store_guard.h"
 #include "server/tiering/control/store_rounds.h"
 
-/* Clients trim all the time, so trims cannot use up the rounds of the other changes. */
-enum guard_budget { GUARD_BUDGET_CHANGES, GUARD_BUDGET_TRIMS, GUARD_BUDGETS };
+/* Clients trim all the time, and delete many streams in a row. Separate budgets keep them from
+ * using up the rounds of the other changes. */
+enum guard_budget {
+    GUARD_BUDGET_CHANGES,
+    GUARD_BUDGET_TRIMS,
+    GUARD_BUDGET_DELETIONS,
+    GUARD_BUDGET_QUIET_DELETIONS, /* of streams whose records the backup already has */
+    GUARD_BUDGETS
+};
 
 /* The need of one call or deletion for a round. */
 struct guard_demand {
     enum backup_reason reason;
     uint64_t began_ms, retry_ms; /* monotonic */
+    enum guard_budget budget;
 };
 
 /* A live stream that a client may be about to delete and restore. */

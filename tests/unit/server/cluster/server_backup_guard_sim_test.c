@@ -168,6 +168,67 @@ static void a_deletion_can_interrupt_a_split(void **state)
     run_seeds(deleted_during_a_split);
 }
 
+enum { MANY_STREAMS = 40 };
+
+static const struct map_stream *find_numbered(struct world *w, unsigned i)
+{
+    char name[16];
+    snprintf(name, sizeof name, "m%u", i);
+    return cluster_map_stream(w->nodes[controller_leader(w)].node->map, "000000000000", name);
+}
+
+static void put_to_numbered(struct world *w, unsigned i)
+{
+    memcpy(w->stream_id, find_numbered(w, i)->id, sizeof w->stream_id);
+    w->group = find_numbered(w, i)->shards[0].group;
+    put_some(w, 1);
+}
+
+/* Returns the rounds that the deletions took. With `busy`, each stream gets a record just before
+ * its deletion. Otherwise each deletion waits for the previous one to finish. */
+static uint64_t delete_many(struct world *w, bool busy)
+{
+    char name[16];
+    open_with_backup(w);
+    for (unsigned i = 0; i < MANY_STREAMS; i++) {
+        snprintf(name, sizeof name, "m%u", i);
+        create_stream(w, 0, name, 3);
+        put_some(w, 1);
+    }
+    const uint64_t rounds = count_rounds(w);
+    for (unsigned i = 0; i < MANY_STREAMS; i++) {
+        Sluice__StreamDelete m = SLUICE__STREAM_DELETE__INIT;
+        snprintf(name, sizeof name, "m%u", i);
+        m.name = name;
+        if (busy) {
+            put_to_numbered(w, i);
+        }
+        client_send(dial(w, 0), FRAME_STREAM_DELETE, &m, NULL, 0);
+        run_ms(w, 200);
+        for (uint64_t end = now_ms(w) + QUICK_MS; !busy && find_numbered(w, i) != NULL;) {
+            CHECK(now_ms(w) < end);
+            run_ms(w, 20);
+        }
+    }
+    run_ms(w, 3000);
+    for (unsigned i = 0; i < MANY_STREAMS; i++) {
+        CHECK(find_numbered(w, i) == NULL);
+    }
+    CHECK(count_missed(w) == 0);
+    fprintf(stderr, "%llu rounds\n", (unsigned long long)(count_rounds(w) - rounds));
+    return count_rounds(w) - rounds;
+}
+
+STORY(deletions_of_quiet_streams_share_few_rounds)
+{
+    CHECK(delete_many(w, false) <= MANY_STREAMS / 4);
+}
+
+STORY(deletions_of_busy_streams_share_few_rounds)
+{
+    CHECK(delete_many(w, true) <= MANY_STREAMS / 3);
+}
+
 STORY(a_deletion_waits_for_a_backlog_of_uploads)
 {
     enum { LARGE_BYTES = 200000, LARGE_BATCHES = 24 };
@@ -428,6 +489,8 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_new_stream_is_deleted_quickly_and_restored_to_its_end),
+        cmocka_unit_test(deletions_of_quiet_streams_share_few_rounds),
+        cmocka_unit_test(deletions_of_busy_streams_share_few_rounds),
         cmocka_unit_test(a_deletion_survives_a_leader_change),
         cmocka_unit_test(a_deletion_can_interrupt_a_split),
         cmocka_unit_test(a_deletion_waits_for_a_backlog_of_uploads),
