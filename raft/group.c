@@ -187,6 +187,9 @@ void group_leave(struct group *g)
     if (--g->depth > 0 || g->settling) {
         return;
     }
+    if (g->asleep) {
+        groups_wake(g);
+    }
     g->settling = true;
     bool again;
     do {

@@ -102,6 +102,10 @@ static uint64_t lead(struct group *g, uint64_t now)
     if (!group_ready(g) || !calm(g) || g->raft.commit_index != last || g->raft.last_applied != last || g->raft.leader_state.promotee_id != 0) {
         return 0;
     }
+    if (g->raft.configuration.n == 1) {
+        g->asleep = true;
+        return now + GROUP_SLEEP_MS;
+    }
     bool all = true;
     for (unsigned i = 0; i < g->raft.configuration.n; i++) {
         const struct raft_server *s = &g->raft.configuration.servers[i];

@@ -223,7 +223,7 @@ int group_transfer(struct group *g, uint64_t to, void (*done)(void *arg, int sta
     if (rv == 0) {
         g->transfer = op;
         g->transfer_term = g->gs->withdrawal.congested ? g->raft.current_term : g->transfer_term;
-        groups_schedule_election(g->gs, op->started_ms + GROUP_TRANSFER_MS);
+        groups_schedule_election(g, op->started_ms + GROUP_TRANSFER_MS);
     } else {
         free(op);
     }
@@ -245,7 +245,7 @@ void group_transfer_tick(struct group *g)
         age = 0;
     }
     if (age < patience) {
-        groups_schedule_election(g->gs, op->started_ms + patience);
+        groups_schedule_election(g, op->started_ms + patience);
         return;
     }
     op->req.start -= 2u * (uint64_t)g->election_ms;

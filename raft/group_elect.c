@@ -62,7 +62,7 @@ static bool leaderless(const struct group *g)
 static void elect_at(struct group *g, uint64_t ms)
 {
     g->elect_at_ms = ms;
-    groups_schedule_election(g->gs, ms);
+    groups_schedule_election(g, ms);
 }
 
 /* Returns the round-trip time to the nearest other voter, or 0 if none is measured. */
@@ -291,7 +291,7 @@ void group_run_election(struct group *g)
         return;
     }
     if (g->elect_at_ms > now) {
-        groups_schedule_election(g->gs, g->elect_at_ms);
+        groups_schedule_election(g, g->elect_at_ms);
         return;
     }
     if (group_storing(g)) {

@@ -43,6 +43,9 @@ enum {
     GROUP_SMALL_ENTRY = 64,             /* bytes: entries of the machine's own; no batch is so small */
     GROUP_SHARE_MIN = 4096,             /* bytes of log that a group may hold however many there are */
     GROUP_SNAPSHOT_ENTRIES = 16384,     /* entries between snapshots at most, however small */
+    GROUP_LARGE_SNAPSHOT = 16 << 20,    /* larger snapshots are proportionally rarer */
+    GROUP_TRAILING_MIN = 512 << 10,     /* bytes; see trailing() */
+    GROUP_SLEEP_MS = 60000,             /* between the ticks of an idle group without peers */
     GROUP_INSTALL_MS = 3600 * 1000,
     GROUP_INSTALL_RETRY_MS = 2000,
     GROUP_OVERSIZE_LOG_MS = 60000,
@@ -283,7 +286,8 @@ struct group {
     enum group_role told_role;
     uint64_t told_term, told_leader;
     bool told_ready;
-    bool in_later, in_commits;
+    bool in_later, in_commits, in_electing;
+    bool asleep;                   /* it has no peers, and needs no tick until its next event */
     struct group *later_next, *commits_next;
 
     bool remove;
@@ -313,6 +317,7 @@ struct groups {
     struct links *links;
     struct group_slot *slots;      /* by id */
     unsigned n_groups, cap_groups;
+    unsigned n_vacant;             /* of those, slots of closed groups, whose `g` is NULL */
     unsigned needs_cursor;         /* in slots; the journal asks about groups in the order of ids */
     struct beat_out **beats;       /* one per node that idle groups here have followers on */
     unsigned n_beats;
@@ -323,6 +328,8 @@ struct groups {
     struct groups_defer defer;
     uint64_t elect_next_ms, collect_ms;
     bool elect_armed;
+    uint64_t *electing;            /* ids of the groups that wait for elect_timer */
+    size_t n_electing, cap_electing;
     unsigned tick_ms;
     struct env_task later_task;
     struct group *later, *commits;
@@ -369,7 +376,7 @@ void groups_insert(struct group *g);
 bool groups_take_removed(struct groups *gs, uint64_t id); /* true if it was in the list of removed groups; it is no longer */
 void groups_later(struct group *g);                 /* group_later_work() at the end of the turn */
 void groups_commit_moved(struct group *g);          /* followers are told soon */
-void groups_schedule_election(struct groups *gs, uint64_t at_ms);
+void groups_schedule_election(struct group *g, uint64_t at_ms); /* also for a transfer */
 void groups_forget(struct group *g);                /* a closed group leaves the table */
 void groups_wake(struct group *g);                  /* due for a tick with the next turn of the timer */
 struct group *groups_find_near(struct groups *gs, uint64_t id, unsigned *at); /* as groups_find(), for ids in ascending order; *at: 0 at first */

@@ -86,7 +86,10 @@ int fsm_apply(struct raft_fsm *fsm, const struct raft_buffer *buf, void **result
     env_point(g->gs->o.env, POINT_RAFT_APPLIED);
     g->gs->applied_bytes += buf->len;
     uint64_t bytes = group_log_bytes_to(&g->log, index) - g->snap_bytes;
-    if (bytes >= g->gs->o.snapshot_bytes || index - g->raft.log.snapshot.last_index >= GROUP_SNAPSHOT_ENTRIES || group_holds_much(g)) {
+    uint64_t entries = index - g->raft.log.snapshot.last_index;
+    uint64_t scale = 1 + g->snap.data.len / GROUP_LARGE_SNAPSHOT;
+    if (bytes >= scale * g->gs->o.snapshot_bytes || entries >= scale * GROUP_SNAPSHOT_ENTRIES ||
+        group_holds_much(g)) {
         group_want_snapshot(g);
     }
     return 0;
@@ -103,10 +106,18 @@ uint64_t groups_log_room(const struct groups *gs) { return gs->o.memory_max / (g
 static bool memory_is_short(const struct groups *gs) { return gs->log_bytes > groups_log_room(gs); }
 static uint64_t share(const struct groups *gs) { return max_u64(groups_log_room(gs) / 2 / max_u64(gs->n_groups, 1), GROUP_SHARE_MIN); }
 
+/* Among many groups, a share is a few pages. A large state, such as the controller's, must not be
+ * written again for so little, unless the memory is about to run out. */
+static uint64_t log_allowance(const struct group *g)
+{
+    bool is_urgent = g->gs->log_bytes > g->gs->o.memory_max / 4 * 3;
+    return max_u64(share(g->gs), is_urgent ? 0 : g->snap.data.len / 4);
+}
+
 bool group_holds_much(const struct group *g)
 {
     /* Its oldest entry does not count: trailing() keeps one, and of idle groups that is often a large batch. */
-    return memory_is_short(g->gs) && group_log_bytes_to(&g->log, UINT64_MAX) - group_log_bytes_to(&g->log, g->log.first) > share(g->gs);
+    return memory_is_short(g->gs) && group_log_bytes_to(&g->log, UINT64_MAX) - group_log_bytes_to(&g->log, g->log.first) > log_allowance(g);
 }
 
 /* A batch of which nothing is kept any more. */
@@ -116,6 +127,10 @@ static bool is_trimmed(const struct group *g, const struct slot *s) { return s->
 static unsigned trailing(struct group *g, uint64_t index)
 {
     uint64_t keep_bytes = memory_is_short(g->gs) ? min_u64(g->gs->o.trailing_bytes / 8, share(g->gs) / 2) : max_u64(g->gs->o.trailing_bytes, g->gs->o.lag_bytes > 0 ? group_lag(g) : 0);
+    if (g->batches == NULL) {
+        /* The snapshot is all that a follower needs, so a longer log would only take memory. */
+        keep_bytes = min_u64(keep_bytes, max_u64(g->snap.data.len, GROUP_TRAILING_MIN));
+    }
     uint64_t end = group_log_bytes_to(&g->log, index), low = g->log.first;
     /* the lowest index whose successors up to the snapshot fit */
     low += LOWER_BOUND(i, index > low ? index - low : 0,

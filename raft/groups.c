@@ -6,6 +6,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "proto/util/array.h"
 #include "proto/util/lower_bound.h"
 #include "raft/group_release.h"
 #include "raft/groups_removed.h"
@@ -38,6 +39,9 @@ struct group *groups_find_near(struct groups *gs, uint64_t id, unsigned *at)
 struct group *groups_next(struct groups *gs, uint64_t *cursor)
 {
     unsigned at = position(gs, *cursor);
+    while (at < gs->n_groups && gs->slots[at].g == NULL) {
+        at++;
+    }
     if (at == gs->n_groups) {
         return NULL;
     }
@@ -53,10 +57,14 @@ void groups_insert(struct group *g)
         gs->slots = xrealloc(gs->slots, gs->cap_groups * sizeof *gs->slots);
     }
     unsigned at = position(gs, g->id);
-    memmove(&gs->slots[at + 1], &gs->slots[at], (gs->n_groups - at) * sizeof *gs->slots);
+    if (at < gs->n_groups && gs->slots[at].id == g->id) {
+        gs->n_vacant--;
+    } else {
+        memmove(&gs->slots[at + 1], &gs->slots[at], (gs->n_groups - at) * sizeof *gs->slots);
+        gs->n_groups++;
+    }
     /* Not all in the same turn of the timer. */
     gs->slots[at] = (struct group_slot){.id = g->id, .due_ms = group_now(g) + g->id * 37 % (g->heartbeat_ms / 2), .g = g};
-    gs->n_groups++;
     if (g->heartbeat_ms / 2 < gs->tick_ms) {
         gs->tick_ms = g->heartbeat_ms / 2;
         env_timer_start_ms(&gs->timer, gs->tick_ms);
@@ -65,6 +73,7 @@ void groups_insert(struct group *g)
 
 void groups_wake(struct group *g)
 {
+    g->asleep = false;
     unsigned at = position(g->gs, g->id);
     if (at < g->gs->n_groups && g->gs->slots[at].g == g) {
         g->gs->slots[at].due_ms = 0;
@@ -88,8 +97,8 @@ void groups_forget(struct group *g)
     struct groups *gs = g->gs;
     unsigned at = position(gs, g->id);
     sluice_assert(at < gs->n_groups && gs->slots[at].g == g);
-    memmove(&gs->slots[at], &gs->slots[at + 1], (gs->n_groups - at - 1) * sizeof *gs->slots);
-    gs->n_groups--;
+    gs->slots[at] = (struct group_slot){.id = g->id, .due_ms = UINT64_MAX};
+    gs->n_vacant++;
     if (g->in_later) {
         unlink_from(&gs->later, g, true);
     }
@@ -98,28 +107,36 @@ void groups_forget(struct group *g)
     }
 }
 
+/* Thousands of groups may close at once, so their slots are removed together. */
+static void remove_vacant_slots(struct groups *gs)
+{
+    unsigned kept = 0;
+    for (unsigned i = 0; i < gs->n_groups; i++) {
+        if (gs->slots[i].g != NULL) {
+            gs->slots[kept++] = gs->slots[i];
+        }
+    }
+    gs->n_groups = kept;
+    gs->n_vacant = 0;
+}
+
 void groups_set_removed(struct groups *gs, uint64_t id)
 {
     gs->removed = xrealloc(gs->removed, (gs->n_removed + 1) * sizeof *gs->removed);
-    unsigned at = gs->n_removed++;
-    for (; at > 0 && gs->removed[at - 1] > id; at--) {
-        gs->removed[at] = gs->removed[at - 1];
-    }
+    unsigned at = LOWER_BOUND(i, gs->n_removed, gs->removed[i] <= id);
+    memmove(&gs->removed[at + 1], &gs->removed[at], (gs->n_removed++ - at) * sizeof *gs->removed);
     gs->removed[at] = id;
 }
 
 bool groups_take_removed(struct groups *gs, uint64_t id)
 {
-    bool found = false;
-    for (unsigned i = 0; i < gs->n_removed;) {
-        if (gs->removed[i] == id) {
-            found = true;
-            memmove(&gs->removed[i], &gs->removed[i + 1], (--gs->n_removed - i) * sizeof *gs->removed);
-        } else {
-            i++;
-        }
+    unsigned from = LOWER_BOUND(i, gs->n_removed, gs->removed[i] < id);
+    unsigned to = LOWER_BOUND(i, gs->n_removed, gs->removed[i] <= id);
+    if (from < to) {
+        memmove(&gs->removed[from], &gs->removed[to], (gs->n_removed - to) * sizeof *gs->removed);
+        gs->n_removed -= to - from;
     }
-    return found;
+    return from < to;
 }
 
 void groups_log(struct group *g, const char *format, ...)
@@ -244,6 +261,9 @@ static void reclaim(struct groups *gs)
     for (unsigned nudged = 0; looks > 0 && nudged < GROUP_RECLAIM_NUDGES; looks--) {
         gs->reclaim_at = gs->reclaim_at < gs->n_groups ? gs->reclaim_at : 0;
         struct group *g = gs->slots[gs->reclaim_at++].g;
+        if (g == NULL) {
+            continue;
+        }
         group_release_oldest(g);
         if (g->started && group_ready(g) && g->in_flight == 0 && g->put == NULL && g->sink.nudge != NULL && group_holds_much(g) && (short_of_it || group_all_have_all(g))) {
             g->sink.nudge(g->sink.arg);
@@ -273,9 +293,12 @@ static void on_tick(struct env_timer *t)
         }
         uint64_t id = gs->slots[at].id;
         tick_group(gs, at, now);
-        if (at >= gs->n_groups || gs->slots[at].id != id) {
-            at = position(gs, id + 1) - 1; /* a group was closed meanwhile; before the first, ++ makes it 0 again */
+        if (gs->slots[at].id != id) {
+            at = position(gs, id); /* a group was opened meanwhile */
         }
+    }
+    if (gs->n_vacant > 0) {
+        remove_vacant_slots(gs);
     }
     groups_beat_flush(gs);
     reclaim(gs);
@@ -287,25 +310,57 @@ static void on_tick(struct env_timer *t)
     }
 }
 
+static void add_electing(struct group *g)
+{
+    struct groups *gs = g->gs;
+    if (!g->in_electing) {
+        g->in_electing = true;
+        ARRAY_GROW(gs->electing, gs->n_electing, gs->cap_electing, 16);
+        gs->electing[gs->n_electing++] = g->id;
+    }
+}
+
+static int compare_ids(const void *left, const void *right)
+{
+    uint64_t a = *(const uint64_t *)left, b = *(const uint64_t *)right;
+    return (a > b) - (a < b);
+}
+
 static void on_elect(struct env_timer *t)
 {
     struct groups *gs = container_of(t, struct groups, elect_timer);
     gs->elect_armed = false;
-    uint64_t cursor = 0;
-    for (struct group *g; (g = groups_next(gs, &cursor)) != NULL;) {
+    uint64_t *ids = gs->electing;
+    size_t n = gs->n_electing;
+    gs->electing = NULL;
+    gs->n_electing = gs->cap_electing = 0;
+    if (n > 0) {
+        qsort(ids, n, sizeof *ids, compare_ids);
+    }
+    unsigned at = 0;
+    for (size_t i = 0; i < n; i++) {
+        struct group *g = groups_find_near(gs, ids[i], &at);
+        if (g == NULL || (i > 0 && ids[i] == ids[i - 1])) {
+            continue;
+        }
+        g->in_electing = false;
         if (g->elect_at_ms != 0) {
             group_run_election(g);
         }
         if (g->transfer != NULL) {
+            add_electing(g);
             group_enter(g);
             group_transfer_tick(g);
             group_leave(g);
         }
     }
+    free(ids);
 }
 
-void groups_schedule_election(struct groups *gs, uint64_t at_ms)
+void groups_schedule_election(struct group *g, uint64_t at_ms)
 {
+    struct groups *gs = g->gs;
+    add_electing(g);
     if (gs->closing || (gs->elect_armed && gs->elect_next_ms <= at_ms)) {
         return;
     }
@@ -490,7 +545,7 @@ struct links *groups_links(struct groups *gs) { return gs->links; }
 
 static void maybe_over(struct groups *gs)
 {
-    if (!gs->closing || gs->n_groups > 0 || !LIST_EMPTY(&gs->mend_answers) || gs->close_done == NULL) {
+    if (!gs->closing || gs->n_groups > gs->n_vacant || !LIST_EMPTY(&gs->mend_answers) || gs->close_done == NULL) {
         return;
     }
     void (*done)(void *arg) = gs->close_done;
@@ -504,6 +559,7 @@ static void maybe_over(struct groups *gs)
     groups_flow_deinit(gs);
     seed_queue_deinit(&gs->seeds);
     free(gs->removed);
+    free(gs->electing);
     free(gs);
     done(arg);
 }
@@ -541,12 +597,15 @@ void groups_close(struct groups *gs, void (*done)(void *arg), void *arg)
 void groups_stats(const struct groups *gs, struct groups_stats *out)
 {
     *out = gs->stats;
-    out->groups = gs->n_groups;
+    out->groups = gs->n_groups - gs->n_vacant;
     out->leaders = 0;
     out->log_bytes = gs->log_bytes;
     out->index_bytes = journal_index_memory(gs->o.journal);
     for (unsigned i = 0; i < gs->n_groups; i++) {
         const struct group *g = gs->slots[i].g;
+        if (g == NULL) {
+            continue;
+        }
         uint64_t index;
         enum group_damage damage = group_damage(g, &index);
         out->index_bytes += g->batches != NULL ? batch_log_memory(g->batches) : 0;

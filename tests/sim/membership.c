@@ -110,7 +110,9 @@ static void check_node(const struct world_node *n)
     for (unsigned i = 0; i < shared->n_lanes; i++) {
         const struct groups *gs = shared->lanes[i]->groups;
         for (unsigned k = 0; gs != NULL && k < gs->n_groups; k++) {
-            check_replica(n, gs->slots[k].g);
+            if (gs->slots[k].g != NULL) {
+                check_replica(n, gs->slots[k].g);
+            }
         }
     }
 }
