@@ -467,7 +467,9 @@ static bool is_worth_carrying(const struct journal *j, const struct segment *s)
     /* What holes gave back is not gained again; with room to spare, few large segments are better all the same. */
     uint64_t size = s->tail - JF_DATA - (space_needs_holes(j, all) ? s->punched : 0);
     if (s->packed != NULL) {
-        size = segment_record_bytes(s); /* its padding takes no space */
+        /* Its padding takes no space, but replaced snapshots do. */
+        size = max_u64(segment_record_bytes(s),
+                       s->allocated - min_u64(s->allocated, JF_DATA + s->state_bytes));
         /* A file with damaged records cannot be packed again to restore its metadata (F6). */
         if (s->repack && s->damaged && !space_needs_holes(j, all)) {
             return true;

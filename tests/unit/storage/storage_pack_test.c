@@ -173,6 +173,29 @@ STORY(a_start_decodes_each_frame_at_most_twice)
     CHECK(w->j->loop_reader.decoded <= 2 * frames);
 }
 
+STORY(a_replaced_snapshot_is_freed_although_its_segment_is_packed)
+{
+    struct world *w = world_new(seed);
+    w->o.segment_first = w->o.segment_max = SEGMENT_BYTES;
+    w->o.test_disable = JOURNAL_TEST_PACK_DELAY;
+    world_start(w);
+    for (unsigned i = 0; i < 2; i++) {
+        struct op *op = op_new(w, JOURNAL_SNAPSHOT, 2, SEGMENT_BYTES / 8 * 5);
+        journal_append(w->j, &op->a);
+        for (unsigned k = 0; k < 60; k++) {
+            put_entry(w, 1, 1, ENTRY_BYTES, 1);
+            world_run_ms(w, 5);
+        }
+        if (i == 0) {
+            pack_segment(w);
+        }
+    }
+    collect_for(w, 20);
+    CHECK(segment_find(w->j, 1) == NULL);
+    restart(w);
+    CHECK(rec_group(w, 1)->n_entries == 120);
+}
+
 STORY(f6_a_lost_page_costs_only_the_data_in_it)
 {
     struct world *w = pack_segment(fill_segment(seed));
@@ -467,6 +490,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(every_range_reads_as_before),
         cmocka_unit_test(a_start_decodes_each_frame_at_most_twice),
+        cmocka_unit_test(a_replaced_snapshot_is_freed_although_its_segment_is_packed),
         cmocka_unit_test(f6_a_lost_page_costs_only_the_data_in_it),
         cmocka_unit_test(f6_losing_both_copies_is_reported),
         cmocka_unit_test(the_scrubber_restores_a_lost_copy),
