@@ -44,7 +44,7 @@ enum {
     GROUP_SHARE_MIN = 4096,             /* bytes of log that a group may hold however many there are */
     GROUP_SNAPSHOT_ENTRIES = 16384,     /* entries between snapshots at most, however small */
     GROUP_LARGE_SNAPSHOT = 16 << 20,    /* larger snapshots are proportionally rarer */
-    GROUP_TRAILING_MIN = 512 << 10,     /* bytes; see trailing() */
+    GROUP_STATE_LOG_MIN = 32 << 10,     /* bytes; see state_log_limit() */
     GROUP_SLEEP_MS = 60000,             /* between the ticks of an idle group without peers */
     GROUP_INSTALL_MS = 3600 * 1000,
     GROUP_INSTALL_RETRY_MS = 2000,

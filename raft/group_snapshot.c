@@ -71,6 +71,16 @@ static void keep(struct group *g, const uint8_t *bytes, uint32_t len)
 
 /* ---- the machine ---- */
 
+/* The snapshot of a group without records, such as the controller or a coordinator, is all that a
+ * follower needs. On a calm lane, a log that is longer than the snapshot would only take memory. */
+static uint64_t state_log_limit(const struct group *g)
+{
+    bool has_records = g->batches != NULL && batch_log_next(g->batches) > 0;
+    return has_records || g->gs->calm_s < GROUP_CALM_S
+               ? UINT64_MAX
+               : max_u64(g->snap.data.len, GROUP_STATE_LOG_MIN);
+}
+
 int fsm_apply(struct raft_fsm *fsm, const struct raft_buffer *buf, void **result)
 {
     struct group *g = fsm->data;
@@ -89,7 +99,7 @@ int fsm_apply(struct raft_fsm *fsm, const struct raft_buffer *buf, void **result
     uint64_t entries = index - g->raft.log.snapshot.last_index;
     uint64_t scale = 1 + g->snap.data.len / GROUP_LARGE_SNAPSHOT;
     if (bytes >= scale * g->gs->o.snapshot_bytes || entries >= scale * GROUP_SNAPSHOT_ENTRIES ||
-        group_holds_much(g)) {
+        bytes >= state_log_limit(g) || group_holds_much(g)) {
         group_want_snapshot(g);
     }
     return 0;
@@ -127,10 +137,7 @@ static bool is_trimmed(const struct group *g, const struct slot *s) { return s->
 static unsigned trailing(struct group *g, uint64_t index)
 {
     uint64_t keep_bytes = memory_is_short(g->gs) ? min_u64(g->gs->o.trailing_bytes / 8, share(g->gs) / 2) : max_u64(g->gs->o.trailing_bytes, g->gs->o.lag_bytes > 0 ? group_lag(g) : 0);
-    if (g->batches == NULL) {
-        /* The snapshot is all that a follower needs, so a longer log would only take memory. */
-        keep_bytes = min_u64(keep_bytes, max_u64(g->snap.data.len, GROUP_TRAILING_MIN));
-    }
+    keep_bytes = min_u64(keep_bytes, state_log_limit(g));
     uint64_t end = group_log_bytes_to(&g->log, index), low = g->log.first;
     /* the lowest index whose successors up to the snapshot fit */
     low += LOWER_BOUND(i, index > low ? index - low : 0,
