@@ -1,10 +1,9 @@
 /* A simulated node's heap stops growing while streams are created, written and deleted, and the
  * usage report still counts every record. */
-#include <malloc.h>
-
 #include "tests/unit/server/cluster/server_users_fixture.h"
 
 #include "server/state/usage/usage_merge.h"
+#include "tests/unit/server/cluster/server_heap_fixture.h"
 
 /* A row of the usage ledger takes about 1,300 bytes. The journal's buffers vary by some 300 KB. */
 enum { ROUND_STREAMS = 1000, STREAMS_PER_CLIENT = 50, GROWTH_BYTES_MAX = 400000 };
@@ -54,8 +53,7 @@ static int64_t churn(struct world *w, unsigned first, unsigned end)
     CHECK(request_code(c, FRAME_ACCESS_CHANGE, &user) == 0);
     release_client(w, c);
     run_ms(w, 60000);
-    struct mallinfo2 heap = mallinfo2();
-    return (int64_t)(heap.uordblks + heap.hblkhd) - (int64_t)sim_disk_used(w->nodes[0].host);
+    return (int64_t)measure_heap(w->nodes[0].host);
 }
 
 static void check_usage(struct world *w, unsigned streams)
@@ -88,14 +86,15 @@ static void tune_short_logs(struct settings *s, unsigned node)
 
 STORY(deleted_streams_leave_nothing_behind)
 {
-    enum { FULL = USAGE_SHORT_LIVED_MAX + 100 };
+    enum { FULL = USAGE_SHORT_LIVED_MAX + 100, WARM = FULL + ROUND_STREAMS };
     w->tune = tune_short_logs;
     world_open(w, 1);
-    int64_t before = churn(w, 0, FULL);
-    int64_t growth = churn(w, FULL, FULL + ROUND_STREAMS) - before;
+    churn(w, 0, FULL);
+    int64_t before = churn(w, FULL, WARM);
+    int64_t growth = churn(w, WARM, WARM + ROUND_STREAMS) - before;
     fprintf(stderr, "the heap grew by %lld bytes\n", (long long)growth);
     CHECK(growth < GROWTH_BYTES_MAX);
-    check_usage(w, FULL + ROUND_STREAMS);
+    check_usage(w, WARM + ROUND_STREAMS);
 }
 
 int main(void)
