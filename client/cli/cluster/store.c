@@ -382,12 +382,40 @@ static void print_description(Sluice__StoreReply *r)
     }
 }
 
+/* Appends the streams that did not fit into the first reply. */
+static int fetch_more_streams(struct cli *c, Sluice__StoreReply *all)
+{
+    int status = CLI_DONE;
+    while (status == CLI_DONE && all->more_streams && all->n_streams > 0) {
+        Sluice__StoreDescribe m = SLUICE__STORE_DESCRIBE__INIT;
+        m.after = all->streams[all->n_streams - 1]->name;
+        Sluice__StoreReply *page;
+        status = cli_request(c, FRAME_STORE_DESCRIBE, &m.base, NULL, &page);
+        if (status == CLI_DONE) {
+            all->more_streams = page->more_streams && page->n_streams > 0;
+            all->streams =
+                xrealloc(all->streams, (all->n_streams + page->n_streams) * sizeof(void *));
+            for (size_t i = 0; i < page->n_streams; i++) {
+                all->streams[all->n_streams++] = page->streams[i];
+                page->streams[i] = NULL;
+            }
+            cli_free(page);
+        }
+    }
+    return status;
+}
+
 static int run_describe(struct cli *c)
 {
     Sluice__StoreDescribe m = SLUICE__STORE_DESCRIBE__INIT;
     Sluice__StoreReply *r;
     int status = cli_request(c, FRAME_STORE_DESCRIBE, &m.base, NULL, &r);
     if (status != CLI_DONE) {
+        return status;
+    }
+    status = fetch_more_streams(c, r);
+    if (status != CLI_DONE) {
+        cli_free(r);
         return status;
     }
     if (c->json) {

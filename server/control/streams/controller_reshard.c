@@ -196,6 +196,11 @@ void lead_reshard(struct call *call)
     if (code == SLUICE_E_OK && e.kind == CONTROLLER_RESHARD_TARGET) {
         code = scaling_check_shrinking(c, s, e.target, why);
     }
+    /* Each split adds two shards. A stream that cannot reach its target would stay UPDATING. */
+    if (code == SLUICE_E_OK && e.kind == CONTROLLER_RESHARD_TARGET && e.target != s->n_open) {
+        uint64_t children = e.target > s->n_open ? CHILDREN_MAX * (e.target - s->n_open) : s->n_open - e.target;
+        code = limit_fits(c, 0, children, "cannot change the shard count", why) ? SLUICE_E_OK : SLUICE_E_TOO_LARGE;
+    }
     if (!before && code == SLUICE_E_OK) {
         memcpy(e.request_id, m->request_id.data, 16);
         memcpy(e.stream_id, s->id, 16);

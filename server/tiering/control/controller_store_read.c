@@ -14,6 +14,9 @@
 #include "server/tiering/store/store_role.h"
 #include "server/tiering/verify/store_verify.h"
 
+/* A row of a stream takes this much besides its name. A list of 10,000 streams always fits. */
+enum { STREAM_ROW_BYTES = 50, STREAM_LIST_BYTES_MAX = FRAME_MESSAGE_MAX / 4 * 3 };
+
 /* Below the second for which another node waits for a read that it has forwarded. */
 enum { STATUS_TIMEOUT_MS = 700 };
 enum { POINTS_TIMEOUT_MS = CALL_TIMEOUT_MS - 1000 };
@@ -327,12 +330,18 @@ static void send_description(struct store_description *d)
         nodes[reply.n_nodes] = n;
     }
     reply.streams = xcalloc(d->map->n_streams + 1, sizeof *reply.streams);
+    size_t listed_bytes = 0;
     for (unsigned i = 0; i < d->map->n_streams; i++) {
         const struct map_stream *s = cluster_map_at(d->map, i);
         Sluice__StoreStream *stream = &d->streams[i];
         reply.local_bytes += stream->local_bytes;
         reply.stored_bytes += stream->stored_bytes;
-        if (is_listed(call, m, s)) {
+        if (reply.more_streams || strcmp(s->name, m->after) <= 0 || !is_listed(call, m, s)) {
+            continue;
+        }
+        listed_bytes += strlen(s->name) + STREAM_ROW_BYTES;
+        reply.more_streams = listed_bytes > STREAM_LIST_BYTES_MAX;
+        if (!reply.more_streams) {
             stream->name = (char *)s->name;
             stream->id = (ProtobufCBinaryData){.len = 16, .data = (uint8_t *)s->id};
             stream->excluded = store_config_excludes(config, s->id);

@@ -117,6 +117,7 @@ STORY(the_shards_of_the_cluster)
     create_log_group(SLUICE_E_LIMIT, SHARD_LIMIT);
     reshard(SLUICE__STREAM_RESHARD__KIND__SPLIT, 0, SLUICE_E_TOO_LARGE, SHARD_LIMIT);
     reshard(SLUICE__STREAM_RESHARD__KIND__PARTITIONS, 2, SLUICE_E_TOO_LARGE, SHARD_LIMIT);
+    reshard(SLUICE__STREAM_RESHARD__KIND__COUNT, 2, SLUICE_E_TOO_LARGE, SHARD_LIMIT);
     create("last", 1, false, 0, "");
     create("@application", 1, false, SLUICE_E_TOO_LARGE, SHARD_LIMIT);
     compact(SLUICE_E_LIMIT, SHARD_LIMIT);

@@ -108,13 +108,19 @@ static int change_store(struct world *w, Sluice__StoreChange__Change change, con
     return send_request(w, FRAME_STORE_CHANGE, &m);
 }
 
-static Sluice__StoreReply *describe_store(struct world *w)
+static Sluice__StoreReply *describe_store_after(struct world *w, const char *stream)
 {
     struct client *c = dial_follower(w);
-    const Sluice__StoreDescribe m = SLUICE__STORE_DESCRIBE__INIT;
+    Sluice__StoreDescribe m = SLUICE__STORE_DESCRIBE__INIT;
+    m.after = (char *)stream;
     const struct got *g = client_await(c, client_send(c, FRAME_STORE_DESCRIBE, &m, NULL, 0), 5000);
     CHECK(g != NULL && g->kind == FRAME_STORE_DESCRIBE_REPLY);
     return sluice__store_reply__unpack(NULL, g->len, g->message);
+}
+
+static Sluice__StoreReply *describe_store(struct world *w)
+{
+    return describe_store_after(w, "");
 }
 
 static size_t count_objects(const char *prefix)
@@ -184,7 +190,9 @@ STORY(changes_reach_every_lane_and_survive_a_restart)
     const Sluice__StoreReply *r = describe_store(w);
     CHECK(r->state == STATE(PAUSED) && strcmp(r->url, URL) == 0 && r->keep_deleted_hours == 5);
     CHECK(r->local_hours == 24 && r->n_nodes == 3 && r->nodes[2]->error[0] == '\0');
-    CHECK(r->n_streams == 1 && r->streams[0]->excluded);
+    CHECK(r->n_streams == 1 && r->streams[0]->excluded && !r->more_streams);
+    CHECK(describe_store_after(w, "order")->n_streams == 1);
+    CHECK(describe_store_after(w, "orders")->n_streams == 0);
     const struct lane *l = get_lane(w, 2);
     CHECK(l->store->objects != NULL && !l->store->writable &&
           !lane_store_includes(l, w->stream_id));
