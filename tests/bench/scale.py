@@ -6,6 +6,7 @@ import json
 import re
 import select
 import socket
+import statistics
 import subprocess
 import tempfile
 import time
@@ -17,6 +18,7 @@ from pathlib import Path
 from checks import until, wait_for
 
 STREAMS_MAX, SHARDS_MAX, STREAM_SHARDS_MAX = 50000, 200000, 10000
+ROUNDS = 5
 IDLE_S, TIMEOUT_S = 5, 600
 opener = urllib.request.build_opener(urllib.request.ProxyHandler({}))
 
@@ -102,13 +104,21 @@ class Node:
             shares.append((self.cpu() - before) / IDLE_S)
         return min(shares[-2:])
 
-    def cost_ms(self, action, count, idle_share):
-        """Returns the CPU time of one action beyond idling, including the work that follows it."""
-        began, before = time.monotonic(), self.cpu()
-        for i in range(count):
-            action(i)
-        time.sleep(0.3)
-        return (self.cpu() - before - idle_share * (time.monotonic() - began)) * 1000 / count
+    def cost_ms(self, action, count):
+        """Returns the CPU time of one action beyond idling, including the work that follows it.
+
+        The journal's background work comes in bursts, so this is the median of several rounds,
+        each compared with an equally long pause."""
+        costs = []
+        for _ in range(ROUNDS):
+            began, before = time.monotonic(), self.cpu()
+            for _ in range(count):
+                action(next(self.numbers))
+            time.sleep(0.3)
+            after = self.cpu()
+            time.sleep(time.monotonic() - began)
+            costs.append((2 * after - before - self.cpu()) * 1000 / count)
+        return statistics.median(costs)
 
 
 def wide_streams(shards):
@@ -127,10 +137,10 @@ def measure_requests(widths):
 
         return {
             "idle (% of a core)": 100 * idle,
-            "/metrics (ms)": node.cost_ms(lambda _: node.get("metrics"), 20, idle),
-            "cluster status (ms)": node.cost_ms(lambda _: node.call("cluster_status"), 20, idle),
-            "one tag (ms)": node.cost_ms(tag, 40, idle),
-            "one new stream (ms)": node.cost_ms(lambda _: node.create(1), 10, idle),
+            "/metrics (ms)": node.cost_ms(lambda _: node.get("metrics"), 5),
+            "cluster status (ms)": node.cost_ms(lambda _: node.call("cluster_status"), 5),
+            "one tag (ms)": node.cost_ms(tag, 100),
+            "one new stream (ms)": node.cost_ms(lambda _: node.create(1), 10),
         }
 
 
