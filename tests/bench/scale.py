@@ -233,7 +233,7 @@ def run_at_limits():
             raise AssertionError("the cluster has accepted a stream above its limit")
         idle = node.idle_share()
         print(f"idle: {100 * idle:.1f}% of a core")
-        print(f"/metrics: {node.cost_ms(lambda _: node.get('metrics'), 5, idle):.0f} ms")
+        print(f"/metrics: {node.cost_ms(lambda _: node.get('metrics'), 5):.0f} ms")
         print(f"ready after a restart: {node.restart():.1f} CPU seconds", flush=True)
         node.wait_for_leaders()
         print(f"all shards have leaders: {node.cpu():.1f} CPU seconds")
