@@ -45,7 +45,7 @@ static void refresh_map(struct partition_world *w)
 {
     cluster_map_unref(w->map);
     w->map = controller_machine_map(w->machine);
-    w->stream = cluster_map_at(w->map, 0);
+    w->stream = w->map->n_streams > 0 ? cluster_map_at(w->map, 0) : NULL;
 }
 
 static int apply_entry(struct partition_world *w, struct controller_entry e)
