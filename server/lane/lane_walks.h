@@ -8,6 +8,7 @@
 #ifndef SLUICE_LANE_WALKS_H
 #define SLUICE_LANE_WALKS_H
 
+#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 
