@@ -520,6 +520,7 @@ static void take_leader(struct controller *c, struct actual_group *a, uint32_t n
         a->heat = NULL;
     }
     a->changing = r->changing;
+    leader_change_note_promotions(c, a, r);
     a->n_peers = 0;
     for (size_t i = 0; i < r->n_progress && a->n_peers < ARRAY_LEN(a->peers); i++) {
         const Sluice__ReplicaProgress *p = r->progress[i];

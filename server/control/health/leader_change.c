@@ -40,6 +40,26 @@ void leader_change_begin(const struct controller *c, struct actual_group *a)
     a->before.until_ms = controller_now(c) + LEADER_CHANGE_MS;
 }
 
+void leader_change_note_promotions(const struct controller *c, struct actual_group *a,
+                                   const Sluice__ReplicaReport *report)
+{
+    enum { ROLE_VOTER = 2 };
+    for (size_t i = 0; i < report->n_progress && is_recent(c, a); i++) {
+        const Sluice__ReplicaProgress *now = report->progress[i];
+        bool was_learner = false;
+        for (unsigned k = 0; k < a->n_peers; k++) {
+            was_learner |= a->peers[k].raft_id == now->raft_id && !a->peers[k].voter;
+        }
+        size_t at = 0;
+        while (at < ARRAY_LEN(a->before.current) && a->before.current[at] != 0) {
+            at++;
+        }
+        if (was_learner && now->role == ROLE_VOTER && at < ARRAY_LEN(a->before.current)) {
+            a->before.current[at] = (uint16_t)raft_id_node(now->raft_id);
+        }
+    }
+}
+
 bool leader_change_is_pending(const struct controller *c, const struct actual_group *a)
 {
     if (!group_led(c, a)) {

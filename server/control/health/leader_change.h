@@ -10,6 +10,10 @@
 
 /* Remembers which voters are current. Call it before a report replaces the group's leader. */
 void leader_change_begin(const struct controller *c, struct actual_group *a);
+/* Adds the replicas that the report makes voters, since only one that has caught up becomes one.
+ * Call it before the report replaces `peers`. */
+void leader_change_note_promotions(const struct controller *c, struct actual_group *a,
+                                   const Sluice__ReplicaReport *report);
 /* Returns true if the group has just lost its leader. `a` may be NULL, as in the next two. */
 bool leader_change_is_pending(const struct controller *c, const struct actual_group *a);
 /* Returns true if the group has no leader, and the controller's is too new to know since when. */
