@@ -213,6 +213,50 @@ static enum kafka_codec choose_codec(const struct batch_encoder *e, enum kafka_c
     return restores ? source : e->codec;
 }
 
+/* Appends one Kafka batch that begins with *r. Sets *more if *r is then the first record of the
+ * next one. Returns like batch_encoder_add(). */
+static int encode_records(struct batch_encoder *e, struct stored_records *records,
+                          struct stored_record *r, size_t limit, bool *more)
+{
+    const struct batch_header *h = &records->reader.header;
+    size_t overhead = (size_t)h->record_count * (RECORD_OVERHEAD_MAX - BATCH_RECORD_HEADER);
+    if (!reserve_output(e, overhead + HEADER_SIZE + h->raw_len + h->extras_len)) {
+        return SLUICE_E_MEMORY;
+    }
+    const bool divides = e->append_time == APPEND_TIME_ALL;
+    struct batch_summary b = {.first_offset = r->offset,
+                              .first_ms = r->timestamp_ms,
+                              .max_ms = r->timestamp_ms,
+                              .attributes = e->append_time ? LOG_APPEND_TIME : 0};
+    enum kafka_codec source = r->source_codec;
+    uint8_t *start = e->data + e->len, *p = start + HEADER_SIZE;
+    do {
+        if (r->offset - b.first_offset > INT32_MAX) { /* the compactor ends a batch before that */
+            return SLUICE_E_CORRUPT;
+        }
+        prefetch_following(r->record.data, p, r->record.data_len);
+        p = write_record(p, r, &b);
+        if ((size_t)(p - start) > limit) {
+            return SLUICE_E_TOO_LARGE;
+        }
+        b.count++;
+        b.last_offset = r->offset;
+        b.max_ms = r->timestamp_ms > b.max_ms ? r->timestamp_ms : b.max_ms;
+        b.attributes = r->extras.has_timestamp && !divides ? 0 : b.attributes;
+        *more = stored_records_next_in_batch(records, r);
+    } while (*more && (!divides || r->timestamp_ms == b.first_ms));
+    if (records->damaged) {
+        return SLUICE_E_CORRUPT;
+    }
+    if ((h->flags & BATCH_SPARSE) != 0 && !e->marks_gaps && !*more) {
+        b.last_offset =
+            min_u64(records->base + batch_header_end(h) - 1, b.first_offset + INT32_MAX);
+    }
+    b.codec = choose_codec(e, source, (size_t)(p - start));
+    finish_batch(e, &b, (size_t)(p - start));
+    return 0;
+}
+
 int batch_encoder_add(struct batch_encoder *e, struct stored_records *records, size_t limit)
 {
     if (records->kafka_batch != NULL) {
@@ -222,44 +266,12 @@ int batch_encoder_add(struct batch_encoder *e, struct stored_records *records, s
         return SLUICE_E_TOO_LARGE;
     }
     struct stored_record r;
-    if (!stored_records_next_in_batch(records, &r)) {
-        return records->damaged ? SLUICE_E_CORRUPT : 0;
+    bool more = stored_records_next_in_batch(records, &r);
+    int code = records->damaged ? SLUICE_E_CORRUPT : 0;
+    for (size_t before = e->plain_len; code == 0 && more;) {
+        code = encode_records(e, records, &r, limit - (e->plain_len - before), &more);
     }
-    const struct batch_header *h = &records->reader.header;
-    size_t overhead = (size_t)h->record_count * (RECORD_OVERHEAD_MAX - BATCH_RECORD_HEADER);
-    if (!reserve_output(e, overhead + HEADER_SIZE + h->raw_len + h->extras_len)) {
-        return SLUICE_E_MEMORY;
-    }
-    struct batch_summary b = {.first_offset = r.offset,
-                              .first_ms = r.timestamp_ms,
-                              .max_ms = r.timestamp_ms,
-                              .attributes = e->append_time ? LOG_APPEND_TIME : 0};
-    enum kafka_codec source = r.source_codec;
-    uint8_t *start = e->data + e->len, *p = start + HEADER_SIZE;
-    do {
-        if (r.offset - b.first_offset > INT32_MAX) { /* the compactor ends a batch before that */
-            return SLUICE_E_CORRUPT;
-        }
-        prefetch_following(r.record.data, p, r.record.data_len);
-        p = write_record(p, &r, &b);
-        if ((size_t)(p - start) > limit) {
-            return SLUICE_E_TOO_LARGE;
-        }
-        b.count++;
-        b.last_offset = r.offset;
-        b.max_ms = r.timestamp_ms > b.max_ms ? r.timestamp_ms : b.max_ms;
-        b.attributes = r.extras.has_timestamp ? 0 : b.attributes;
-    } while (stored_records_next_in_batch(records, &r));
-    if (records->damaged) {
-        return SLUICE_E_CORRUPT;
-    }
-    if ((h->flags & BATCH_SPARSE) != 0 && !e->marks_gaps) {
-        b.last_offset =
-            min_u64(records->base + batch_header_end(h) - 1, b.first_offset + INT32_MAX);
-    }
-    b.codec = choose_codec(e, source, (size_t)(p - start));
-    finish_batch(e, &b, (size_t)(p - start));
-    return 0;
+    return code;
 }
 
 int batch_encoder_add_gap(struct batch_encoder *e, uint64_t next_offset, size_t limit)

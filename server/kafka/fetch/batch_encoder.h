@@ -1,4 +1,4 @@
-/* Encodes stored batches as Kafka record batches (magic 2), one for one. Pure.
+/* Encodes stored batches as Kafka record batches (magic 2), usually one for one. Pure.
  *
  * The batches name no producer, and their leader epoch is -1. */
 #ifndef SLUICE_KAFKA_BATCH_ENCODER_H
@@ -6,6 +6,15 @@
 
 #include "server/codec/kafka_codec.h"
 #include "server/partition/stored_records.h"
+
+/* The records whose timestamps get the type LogAppendTime. */
+enum append_time_scope {
+    APPEND_TIME_NONE,
+    APPEND_TIME_ARRIVAL, /* those without a producer's timestamp */
+    /* All, because a migration stores the source's append times as producers' timestamps. Such a
+     * Kafka batch has only one time, so a stored batch is divided wherever the time changes. */
+    APPEND_TIME_ALL
+};
 
 /* Initially zero, except for the options. The caller frees `data`. */
 struct batch_encoder {
@@ -15,7 +24,7 @@ struct batch_encoder {
     /* Without `codec`, a native batch gets its source codec if that is among these bits of
      * enum batch_accepts. */
     uint32_t source_codecs;
-    bool append_time; /* marks batches without producer timestamps as LogAppendTime */
+    enum append_time_scope append_time;
     /* The consumer gets batch_encoder_add_gap(). Otherwise a batch covers the gap after it. */
     bool marks_gaps;
     uint8_t *data;
@@ -34,7 +43,8 @@ bool batch_encoder_prepare(struct batch_encoder *e, struct stored_records *recor
 /* Frees unused space if there is much of it. */
 void batch_encoder_shrink(struct batch_encoder *e);
 /* Appends the remaining records of the current stored batch, if it has any. Returns 0, TOO_LARGE if
- * they need more than `limit` bytes uncompressed, CORRUPT or MEMORY. An error appends nothing. */
+ * they need more than `limit` bytes uncompressed, CORRUPT or MEMORY. An error appends nothing,
+ * except for the first parts of a divided batch. */
 int batch_encoder_add(struct batch_encoder *e, struct stored_records *records, size_t limit);
 /* Appends a control record at the offset before `next_offset`. A consumer moves past it without
  * delivering it. Returns 0, TOO_LARGE or MEMORY. */

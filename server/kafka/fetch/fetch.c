@@ -8,6 +8,7 @@
 #include "server/kafka/fetch/read_ahead.h"
 #include "server/kafka/handlers.h"
 #include "server/lane/traffic.h"
+#include "server/state/map/map_migration.h"
 
 enum {
     RESPONSE_BYTES_MAX = 16 << 20,
@@ -283,11 +284,14 @@ static size_t clamp_field(int32_t value, size_t max)
     return value > 0 ? min_u64((uint64_t)value, max) : 0;
 }
 
-static bool uses_append_time(const struct kafka_topic *topic)
+static enum append_time_scope get_append_time(const struct kafka_topic *topic)
 {
     const char *type =
         topic->stream != NULL ? map_stream_config(topic->stream, "message.timestamp.type") : NULL;
-    return type != NULL && strcmp(type, "LogAppendTime") == 0;
+    if (type == NULL || strcmp(type, "LogAppendTime") != 0) {
+        return APPEND_TIME_NONE;
+    }
+    return map_stream_has_migration(topic->stream) ? APPEND_TIME_ALL : APPEND_TIME_ARRIVAL;
 }
 
 /* kafka-go passes a control record to the application. Like KafkaJS, it does not name its software,
@@ -300,7 +304,7 @@ static bool skips_control_records(const struct kafka_call *call)
 
 static inline void init_partition(struct kafka_fetch *f, struct fetch_partition *p,
                                   const struct kafka_fetch_request_partition *wanted,
-                                  bool append_time)
+                                  enum append_time_scope append_time)
 {
     struct kafka_call *call = f->call;
     p->fetch = f;
@@ -323,7 +327,7 @@ static void add_topic(struct kafka_fetch *f, struct kafka_topic *topic,
                       struct kafka_fetch_response_fetchable_topic *out)
 {
     struct kafka_call *call = f->call;
-    const bool append_time = uses_append_time(topic);
+    const enum append_time_scope append_time = get_append_time(topic);
     /* The error makes the client refresh its metadata, and so discover the new partitions. */
     if (topic->error == 0 && fetch_connection_sees_growth(f->connection, topic->stream)) {
         topic->error = KAFKA_E_NOT_LEADER_OR_FOLLOWER;
@@ -399,7 +403,7 @@ static void queue_partition(struct kafka_fetch *f, struct fetch_partition *p)
 void fetch_add_partition(struct kafka_fetch *f, struct fetch_partition *p,
                          const struct kafka_fetch_request_partition *wanted)
 {
-    init_partition(f, p, wanted, uses_append_time(p->topic));
+    init_partition(f, p, wanted, get_append_time(p->topic));
     p->alone = f->connection->skipped.alone && was_skipped_first(f->connection, &p->read.link);
     queue_partition(f, p);
 }
