@@ -2,6 +2,7 @@
  * the next pass. The source applies retention to its own logs, and the goals do so for the copy. */
 #include "server/compaction/compactor_impl.h"
 #include "server/shard/shard_trim.h"
+#include "server/state/map/map_migration.h"
 
 enum { SIZE_SLACK_DIVISOR = 10 }; /* a partition may exceed its size limit by this part of it */
 
@@ -157,7 +158,8 @@ static void plan_partition(struct compactor *c, const struct compactor_view *v)
     if (shard != NULL && (c->compacts || p->start < p->end)) {
         survey_shard(c, shard);
     } else {
-        plan_size_limit(c, v->source->settings.retention_bytes);
+        bool is_limited = !map_stream_is_migrating(v->source); /* M13 */
+        plan_size_limit(c, is_limited ? v->source->settings.retention_bytes : 0);
         select_partition(c, c->slot + 1);
     }
 }
@@ -192,6 +194,6 @@ void compaction_plan(struct compactor *c, const struct compactor_view *v)
     c->deletes = v->source->settings.cleanup != CLEANUP_COMPACT;
     now_ms = shard_expiry_time(v->shard); /* as for the source's retention */
     uint64_t period_ms = shard_delayed_period(v->shard, map_stream_retention_ms(v->source), now_ms);
-    c->expired_ms = now_ms - min_u64(now_ms, period_ms);
+    c->expired_ms = map_stream_is_migrating(v->source) ? 0 : now_ms - min_u64(now_ms, period_ms);
     select_partition(c, 0);
 }

@@ -109,7 +109,9 @@ static void fill_settings(const struct shard *s, const struct map_stream *stream
     memcpy(out->key, stream->key, sizeof out->key);
     uint32_t part_ms = (uint32_t)(map_stream_retention_ms(stream) % RETENTION_HOUR_MS);
     out->retention_less_ms = part_ms != 0 ? RETENTION_HOUR_MS - part_ms : 0;
-    if (stream->replacing_below != 0) { /* a trim now would hide the restored records from Kafka */
+    /* During a replacement, a trim would hide the restored records from Kafka. For a migration,
+     * see M13. */
+    if (stream->replacing_below != 0 || out->migrating) {
         out->retention_hours = RETENTION_FOREVER_HOURS;
         out->retention_less_ms = 0;
     }

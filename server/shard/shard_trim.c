@@ -250,7 +250,7 @@ uint64_t shard_oversize_to(struct shard *s, const struct map_shard *m)
     const struct stream_settings *settings = &m->stream->settings;
     uint64_t limit = settings->retention_bytes;
     if (limit == 0 || settings->cleanup == CLEANUP_COMPACT || current_stream(s) == NULL ||
-        m->stream->replacing_below != 0) {
+        m->stream->replacing_below != 0 || s->state.settings.migrating) {
         return 0;
     }
     if (m->superseded) {
