@@ -13,6 +13,7 @@
 
 enum { MIGRATION_SOURCE_MAX = 256 };     /* characters of StreamCreate.migration */
 enum { MIGRATION_SPAN_MAX = INT32_MAX }; /* offsets that one stored batch covers */
+enum { MIGRATION_STALL_MS = 60000 };     /* without progress or a report, a copy is stalled */
 /* The highest end of a shard, since transforms shift offsets by 20 bits. */
 #define MIGRATION_OFFSET_MAX (UINT64_C(1) << 43)
 

@@ -87,6 +87,13 @@ groups:
         annotations:
           summary: "The cluster would not survive the loss of a node or zone, or could not rebuild its replicas."
           description: "Run 'sluice cluster check' to see what is at risk, and the remedy."
+      - alert: SluiceMigrationStalled
+        expr: max by (job) (sluice_health_finding{kind="migration_stalled"}) > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "A migration from Kafka has stalled, so consumers that have moved get no new records."
+          description: "Run 'sluice cluster check' to see the streams, and check 'sluice migrate copy'."
       - alert: SluiceNodeExcluded
         expr: sluice_node_excluded > 0
         for: 10m

@@ -232,6 +232,7 @@ static void stream_describe(struct actions *a)
     a->subject.stream_id = m->stream_id.len == 16 ? m->stream_id.data : NULL;
     need(a, of_application(m->name) ? actions_looking() : &describe);
     need_if(a, m->columns, &columns);
+    need_if(a, m->progress != NULL, actions_migrating());
 }
 
 static void stream_load(struct actions *a)

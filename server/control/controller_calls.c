@@ -23,6 +23,7 @@
 #include "proto/unpack.h"
 #include "proto/util/err.h"
 #include "server/state/accounts/quota_state.h"
+#include "server/state/map/map_migration.h"
 
 #include <stdlib.h>
 #include <string.h>
@@ -218,6 +219,8 @@ static bool leader_knows_better(const struct call *call)
     const struct map_stream *s = m->stream_id.len == 16 ? cluster_map_stream_by_id(call->c->map, m->stream_id.data) : cluster_map_stream(call->c->map, m->account, m->name);
     bool unknown =
         m->columns || m->fresh || (m->leaders && s != NULL && describe_lacks_leader(call->c, s, m));
+    /* Tools show a migration's progress. Libraries, which omit closed shards, do not need it. */
+    unknown = unknown || (!m->omit_closed && map_stream_is_migrating(s));
     sluice__stream_describe__free_unpacked(m, NULL);
     return unknown;
 }

@@ -7,6 +7,7 @@
 #include "server/control/metrics/metrics.h"
 #include "server/control/placement/placement.h"
 #include "server/control/placement/stream_replicas.h"
+#include "server/control/streams/migration_progress.h"
 #include "server/control/streams/streams.h"
 #include "server/tiering/control/store_control.h"
 #include "proto/unpack.h"
@@ -212,6 +213,7 @@ static void describe_stream(struct call *call, const struct map_stream *s, uint8
     struct shard_infos shards = {0};
     struct tag_infos tags = {0}, configs = {0};
     Sluice__TopicSettings topic;
+    Sluice__MigrationProgress progress;
     struct stream_declaration declaration = {0};
     struct node_infos *nodes = xcalloc(1, sizeof *nodes);
     if (s != NULL) {
@@ -225,6 +227,10 @@ static void describe_stream(struct call *call, const struct map_stream *s, uint8
         stream_declaration_describe(&declaration, s, m != NULL && m->columns, &info);
         topic_settings_describe(&topic, &configs, s);
         info.topic = s->n_partitions > 0 ? &topic : NULL;
+        if (m != NULL && m->progress != NULL) {
+            migration_progress_record(call->c, s, m->progress);
+        }
+        info.migration_progress = migration_progress_get(call->c, s, &progress) ? &progress : NULL;
         if (s->on_demand && s->scaling_paused_until_ms > env_wall_ms(call->c->o.env)) {
             info.scaling_paused_until_ms = s->scaling_paused_until_ms;
         }

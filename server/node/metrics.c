@@ -607,6 +607,14 @@ char *metrics_text(const struct node_metrics *m, size_t *len)
                 "Shards that are gaining or losing a replica. Reported only by the controller's "
                 "leader.",
                 m->shards_pending);
+        say_one(&t, "migration_lag_offsets", "gauge",
+                "Offsets that migrations from Kafka have yet to copy, as last reported. Reported "
+                "only by the controller's leader.",
+                m->health.migration_lag);
+        say_one(&t, "migration_contact_age_seconds", "gauge",
+                "Longest time since 'sluice migrate copy' reported on a migrating stream. Reported "
+                "only by the controller's leader.",
+                m->health.migration_contact_age_s);
         health_print_stats(&m->health, &t);
         quotas_print_stats(&m->quotas, &t);
     }

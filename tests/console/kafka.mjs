@@ -30,6 +30,14 @@ await step("the topic and its readers", async () => {
   await inspect("stream");
 });
 
+await step("a migration's progress", async () => {
+  await go(page, "#/streams/unreported?tab=settings");
+  await see(page, "Lag: unknown. No contact for");
+  await go(page, "#/streams/stalled?tab=settings");
+  for (const text of ["migration stalled", "2 partitions. Lag: 4,500"]) await see(page, text);
+  await inspect("migration");
+});
+
 const positions = () => page.locator("tr.fresh .position").allInnerTexts();
 async function expectPositions(wanted) {
   await see(page, `${wanted.length} record`);

@@ -39,6 +39,10 @@ must "its records" "${kcat[@]}" -P -t table -K: \
     < <(seq -f 'key%g:old' 150 && seq -f 'hot:%g' 100000 && echo last:new)
 count_table() { read_topic table | wc -l; }
 must "they are compacted" until_prints 60 152 count_table
+must "migrating streams" python3 -c 'import migrating
+migrating.create("unreported", 1)
+migrating.create("stalled", 2)
+migrating.report("stalled", lag=4500, stalled_partitions=2)'
 in_background "$work/live" kcat -b "$KAFKA_BOOTSTRAP_SERVERS" -G "live $HOSTILE" \
     -X auto.offset.reset=earliest chain
 

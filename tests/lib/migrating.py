@@ -11,7 +11,7 @@ import struct
 
 from checks import wait_for
 
-HELLO, PUT, STREAM_CREATE, STREAM_UPDATE = 2, 4, 8, 10
+HELLO, PUT, STREAM_CREATE, STREAM_UPDATE, STREAM_DESCRIBE = 2, 4, 8, 10, 16
 HEADER_SIZE, SPAN_MAX, SPARSE, SKIP = 160, 2**31 - 1, 2, 2 << 48
 
 
@@ -65,6 +65,11 @@ def request(kind, fields, payload=b""):
 
 def create(name, partitions):
     request(STREAM_CREATE, {1: name.encode(), 2: partitions, 7: os.urandom(16), 12: 1, 21: b"test"})
+
+
+def report(name, lag, stalled_partitions):
+    progress = b"\x08" + varint(lag) + b"\x10\x01\x18" + varint(stalled_partitions)
+    request(STREAM_DESCRIBE, {1: name.encode(), 6: 1, 9: progress})
 
 
 def finish(name):

@@ -317,6 +317,12 @@ STREAMS = [
         fresh="migrating_stream",
     ),
     native(
+        "stream_describe progress",
+        f"{DESCRIBE.replace(' stream', ' migrating_stream')};{MIGRATE}",
+        lambda t: stream(t, name=t.migrating_stream, fresh=True, progress={"lag": 1}),
+        fresh="migrating_stream",
+    ),
+    native(
         "stream_update migration",
         MIGRATE,
         lambda t: stream(t, name=t.migrating_stream, finish_migration=True),

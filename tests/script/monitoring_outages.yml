@@ -91,6 +91,19 @@ tests:
           - {labels: '{alertname="SluiceClusterAtRisk",job="a"}', value: 1}
           - {labels: '{alertname="SluiceClusterDegraded",job="a"}', value: 1}
 
+  - name: a migration stalls for two minutes, and later for good
+    interval: 1m
+    input_series:
+      - {series: 'sluice_ready{job="a",instance="1"}', values: '1x60'}
+      - series: 'sluice_health_finding{job="a",kind="migration_stalled",severity="notice"}'
+        values: '1x2 0x6 1x40'
+    promql_expr_test:
+      - {expr: *firing, eval_time: 12m}
+      - expr: *firing
+        eval_time: 16m
+        exp_samples:
+          - {labels: '{alertname="SluiceMigrationStalled",job="a"}', value: 1}
+
   - name: shards are unavailable, and a link has failed
     interval: 1m
     input_series:

@@ -192,6 +192,27 @@ static bool has_own_field(const Sluice__Tag *config)
     return str_in_list(config->key, names, ARRAY_LEN(names));
 }
 
+static void print_migration_progress(const Sluice__MigrationProgress *p)
+{
+    char lag[UNITS_TEXT_MAX], age[UNITS_TEXT_MAX];
+    snprintf(lag, sizeof lag, "%" PRIu64, p->lag);
+    units_format_duration(p->contact_age_ms / 1000 * 1000, age);
+    printf("copy        %s; lag %s; ", p->stalled ? "STALLED" : "running",
+           p->lag_known ? lag : "unknown");
+    if (p->stalled_partitions > 0) {
+        printf("no progress in %u of the partitions; ", p->stalled_partitions);
+    }
+    printf(p->reported ? "last contact %s ago\n" : "no contact for %s\n", age);
+}
+
+static json_t *format_migration_progress(const Sluice__MigrationProgress *p)
+{
+    return json_pack("{s:b, s:o, s:I, s:o}", "stalled", p->stalled, "lag",
+                     p->lag_known ? json_integer((json_int_t)p->lag) : json_null(),
+                     "stalled_partitions", (json_int_t)p->stalled_partitions, "contact_age_ms",
+                     p->reported ? json_integer((json_int_t)p->contact_age_ms) : json_null());
+}
+
 void stream_topic_print(const Sluice__StreamInfo *s)
 {
     const Sluice__TopicSettings *t = s->topic;
@@ -202,6 +223,9 @@ void stream_topic_print(const Sluice__StreamInfo *s)
     if (migration_source(s) != NULL) {
         cli_print_line("migrating   from %s; producers are refused until 'sluice migrate finish'",
                        migration_source(s));
+    }
+    if (s->migration_progress != NULL) {
+        print_migration_progress(s->migration_progress);
     }
     if (s->by_partition || s->partitions != s->shard_count) {
         printf("partitions  %u (%u idle)\n", s->partitions, s->partitions - s->shard_count);
@@ -258,6 +282,10 @@ void stream_topic_add_json(json_t *to, const Sluice__StreamInfo *s)
     }
     if (migration_source(s) != NULL) {
         json_object_set_new(to, "migrating_from", json_string(migration_source(s)));
+    }
+    if (s->migration_progress != NULL) {
+        json_object_set_new(to, "migration_progress",
+                            format_migration_progress(s->migration_progress));
     }
     json_object_set_new(to, "topic_settings", settings);
     json_object_set_new(to, "scaling_paused_until",

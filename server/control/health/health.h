@@ -16,6 +16,7 @@ struct health_stats {
     unsigned status;                       /* a Sluice__ClusterCheckReply__Status */
     uint64_t findings;                     /* 1 << enum health_kind */
     uint64_t leaderless, under_replicated; /* shards */
+    uint64_t migration_lag, migration_contact_age_s;
 };
 void health_get_stats(struct controller *c, struct health_stats *out);
 /* Appends the metrics in Prometheus's text format. */

@@ -12,6 +12,7 @@
 #include "server/control/health/health_impl.h"
 #include "server/control/health/leader_change.h"
 #include "server/control/health/node_verdicts.h"
+#include "server/control/streams/migration_progress.h"
 #include "server/state/map/replica_count.h"
 #include "server/tiering/store/store_role.h"
 
@@ -223,8 +224,15 @@ static void gather_streams(const struct health_gathering *x, const struct cluste
         }
         uint32_t wanted = replica_count_wanted(map, s, x->c->settings->replicas);
         uint32_t min_in_sync = internal ? 0 : replica_count_in_sync(map, s);
+        Sluice__MigrationProgress progress = {0};
+        if (migration_progress_get(x->c, s, &progress)) {
+            x->in->migration_lag += progress.lag;
+            x->in->migration_contact_age_ms =
+                max_u64(x->in->migration_contact_age_ms, progress.contact_age_ms);
+        }
         for (unsigned k = 0; k < s->n_shards; k++) {
             struct health_group *g = &groups[x->in->n_groups++];
+            g->migration_stalled = progress.stalled && !s->shards[k].closed;
             g->wanted = (uint8_t)wanted;
             g->min_in_sync = s->shards[k].closed ? 0 : (uint8_t)min_in_sync;
             g->shard = &s->shards[k];

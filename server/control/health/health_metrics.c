@@ -34,7 +34,9 @@ void health_get_stats(struct controller *c, struct health_stats *out)
     struct health_input *in = health_input_gather(c, leads);
     struct health_report report;
     health_evaluate(in, &report);
-    *out = (struct health_stats){.status = report.status};
+    *out = (struct health_stats){.status = report.status,
+                                 .migration_lag = in->migration_lag,
+                                 .migration_contact_age_s = in->migration_contact_age_ms / 1000};
     count_unwell_shards(c, in, out);
     health_input_free(in);
     for (unsigned kind = 0; kind < HEALTH_KIND_COUNT; kind++) {

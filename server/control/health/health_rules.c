@@ -189,6 +189,9 @@ static void evaluate_group(struct health_evaluation *e, const struct health_grou
     if (g->under_replicated) {
         add_group(&findings[HEALTH_UNDER_REPLICATED], g, 0);
     }
+    if (g->migration_stalled) {
+        add_group(&findings[HEALTH_MIGRATION_STALLED], g, 0);
+    }
     if (is_shard && g->wanted == 2 && e->in->n_nodes > 2) {
         add_group(&findings[HEALTH_TWO_REPLICAS], g, 0);
     }

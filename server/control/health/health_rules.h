@@ -62,6 +62,7 @@
     X(TWO_REPLICAS, "two_replicas", NOTICE) \
     X(ZONE_EXEMPT, "few_zones", NOTICE) \
     X(ADDRESS_UNCONFIRMED, "address_unconfirmed", NOTICE) \
+    X(MIGRATION_STALLED, "migration_stalled", NOTICE) \
     X(UNSAFE_GRANTS, "unsafe_grants", NOTICE) \
     X(LEVEL_HELD, "level_held", NOTICE) \
     X(DRILL, "read_only_copy", NOTICE)
@@ -106,6 +107,7 @@ struct health_group {
     uint8_t min_in_sync; /* the voters that its Kafka producers need; 0: a majority */
     bool forming;        /* it is new or is changing its leader, and needs none yet */
     bool under_replicated;
+    bool migration_stalled;
     bool leaderless; /* only for the metric, which has no exception for `forming` */
 };
 
@@ -123,6 +125,8 @@ struct health_input {
     const struct health_group *groups;
     size_t n_groups;
     uint64_t stop; /* the nodes to be stopped */
+
+    uint64_t migration_lag, migration_contact_age_ms; /* only for metrics: sum and maximum */
 };
 
 struct health_finding {

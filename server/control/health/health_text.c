@@ -113,6 +113,11 @@ static const struct {
     [HEALTH_ADDRESS_UNCONFIRMED] =
         {"$N $i waiting for the advertised address to accept a new connection.",
          "After a restart, wait until DNS has the new address."},
+    [HEALTH_MIGRATION_STALLED] =
+        {"The copy from Kafka has stalled in streams with $G, so their consumers may get no new "
+         "records.",
+         "Check that 'sluice migrate copy' is running, and read its errors. 'sluice stream "
+         "describe' shows the lag and the last contact."},
     [HEALTH_UNSAFE_GRANTS] =
         {"A stored trust policy or Kafka ACL can apply to callers for whom it was not meant.",
          "Replace the policy, or delete the ACL. Every hour, the controller's leader logs each one "

@@ -44,6 +44,11 @@ struct stream_events {
     struct scaling_meter meter;
     struct scaling_move move;
     uint32_t partitions_max; /* on the way to the last requested shard count; 0: that count */
+    struct {
+        uint64_t at_ms, lag; /* at_ms is monotonic, and 0 before the first report */
+        uint32_t stalled_partitions;
+        bool lag_known;
+    } migration; /* migration_progress.h */
 };
 
 /* Returns the events of a stream, or NULL if there are none. */

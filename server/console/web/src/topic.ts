@@ -37,6 +37,20 @@ export function formatDistribution(s: StreamInfo): string {
   return s.spread ? "evenly across shards" : "by partition key";
 }
 
+function describeMigration(s: StreamInfo): string {
+  const p = s.migration_progress;
+  if (!p) return "Unknown.";
+  const age = duration(p.contact_age_ms);
+  return [
+    p.stalled && "Stalled: check sluice migrate copy.",
+    p.stalled_partitions > 0 && `No progress in ${plural(p.stalled_partitions, "partition")}.`,
+    p.lag_known ? `Lag: ${plural(p.lag, "offset")}.` : "Lag: unknown.",
+    p.reported ? `Last contact: ${age} ago.` : `No contact for ${age}.`,
+  ]
+    .filter(Boolean)
+    .join(" ");
+}
+
 /** Returns rows for the table of settings; none before feature level 13. */
 export function topicSettings(s: StreamInfo): [string, string][] {
   if (!s.partitions) return [];
@@ -46,6 +60,7 @@ export function topicSettings(s: StreamInfo): [string, string][] {
   const note: [string, string][] = isCompactionDeferred(s) ? [["Compaction", DEFERRED_NOTE]] : [];
   const source = s.topic?.configs.find((c) => c.key === "sluice:migration")?.value;
   if (source) note.push(["Migration", `From ${source}. Producers are refused until it finishes.`]);
+  if (source) note.push(["Migration progress", describeMigration(s)]);
   return [
     ["Retention by size", size > 0 ? `${bytes(size)} per partition` : "no limit"],
     ["Cleanup policy", both ? "compact, delete" : isCompacted(s) ? "compact" : "delete"],

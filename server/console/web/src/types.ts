@@ -76,6 +76,15 @@ export interface StreamInfo {
   scaling_paused_until_ms: number;
   max_shards: number;
   topic?: { retention_bytes: number; cleanup: string; configs: { key: string; value: string }[] };
+  migration_progress?: MigrationProgress;
+}
+export interface MigrationProgress {
+  lag: number;
+  lag_known: boolean;
+  stalled_partitions: number;
+  reported: boolean;
+  contact_age_ms: number;
+  stalled: boolean;
 }
 export interface HotKey {
   hash: string;

@@ -366,6 +366,7 @@ export function stream(where: Where, name: string): Page {
       title,
       tag(s.status.toLowerCase(), s.status === "ACTIVE" ? "good" : "warn"),
       " ",
+      s.migration_progress?.stalled && [tag("migration stalled", "bad"), " "],
       h("span.quiet", {}, describe(s)),
     );
   const part =
