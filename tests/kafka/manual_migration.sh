@@ -22,6 +22,19 @@ must "it has a topic" exits 0 sluice stream create orders --distribution kafka
 must "and a compacted one" exits 0 sluice stream create prices --cleanup compact
 must "with records" exits 0 sluice put orders numbers
 must "and a group" exits 0 sluice group reset billing --stream orders --offsets 0:40
+must "and ACLs" "$python" - <<'PYTHON'
+import os
+from confluent_kafka.admin import AclBinding, AdminClient
+env = os.environ
+admin = AdminClient({"bootstrap.servers": env["KAFKA_BOOTSTRAP_SERVERS"], "log_level": 0,
+    "enable.metrics.push": False, "security.protocol": "ssl", "ssl.ca.location": env["SLUICE_CA"],
+    "ssl.certificate.location": env["SLUICE_CERT"], "ssl.key.location": env["SLUICE_KEY"]})
+acls = [AclBinding("topic", f"t{i}", "prefixed", "User:shop", "*", "read", "allow")
+        for i in range(1500)]
+acls.append(AclBinding("group", "secret", "literal", "User:shop", "*", "all", "deny"))
+acls.append(AclBinding("topic", "*", "literal", "User:broker", "*", "all", "allow"))
+[future.result() for future in admin.create_acls(acls).values()]
+PYTHON
 properties >kafka.properties
 cat "$SLUICE_KEY" "$SLUICE_CERT" >client.PEM
 openssl pkcs12 -export -in client.PEM -passout pass:secret -out client.PKCS12
@@ -67,4 +80,21 @@ must "the migration finishes" run_block 5
 check "the group continues" exits 0 \
     kcat -b "$KAFKA_BOOTSTRAP_SERVERS" "${kcat_admin[@]}" -G billing -e orders
 check "at its offset" [ "$(cat out)" = "$(seq 41 100)" ]
+
+count_acls() { "${as_admin[@]}" sluice user describe "$1" | grep -cE "(ALLOW|DENY) User:$1 "; }
+for user in shop broker; do
+    must "the target has a user" exits 0 "${as_admin[@]}" sluice user create $user
+done
+check "a user who may not create ACLs" exits 1 bash -c "$(block sh 6)"
+check "gets no ALLOW without its DENY" says 'no ALLOW was copied'
+echo '{"Statement": {"Effect": "Allow", "Action": "iam:AttachUserPolicy", "Resource": "*"}}' >acls
+must "a policy" exits 0 "${as_admin[@]}" sluice policy set acls acls
+must "that permits it" exits 0 "${as_admin[@]}" sluice policy attach acls --user mover
+check "a dry run" exits 0 bash -c "$(block sh 6) --dry-run"
+check "lists the ACLs" says '^not copied +DENY User:shop ALL from \* on GROUP LITERAL secret'
+check "and copies none" [ "$(count_acls shop)" = 0 ]
+check "an exclusion" exits 0 bash -c "$(block sh 6) --exclude '* User:broker *'"
+check "copies the others" [ "$(count_acls shop) $(count_acls broker)" = "1501 0" ]
+must "the command is repeated" run_block 6
+check "and adds the rest" [ "$(count_acls shop) $(count_acls broker)" = "1501 1" ]
 kafka_check_nodes

@@ -1,16 +1,19 @@
 """The rules of client/cli/migrate/README.md. The arguments select cases."""
 
 import json
+import os
+import re
 import signal
 import struct
 import sys
 import time
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
+from urllib.request import urlopen
 
 import migrate_clients as clients
-from checks import check, equal, finish, wait_for
-from confluent_kafka import Consumer, Producer, TopicPartition
+from checks import check, equal, finish, until_equal, wait_for
+from confluent_kafka import TIMESTAMP_LOG_APPEND_TIME, Consumer, Producer, TopicPartition
 from confluent_kafka.admin import AlterConfigOpType, ConfigEntry, ConfigResource, NewPartitions
 from kafka import KafkaConsumer, KafkaProducer
 from migrate_clients import (
@@ -53,6 +56,17 @@ def alter(topic, values):
 def setting(topic, name):
     rows = json.loads(sluice("-o", "json", "stream", "describe", topic, "--configs"))
     return next(row["value"] for row in rows if row["name"] == name)
+
+
+def commit_offset(servers, group, topic, offset):
+    consumer = Consumer(settings(servers, group_id=group))
+    consumer.commit(offsets=[TopicPartition(topic, 0, offset)], asynchronous=False)
+    consumer.close()
+
+
+def first_offset(topic):
+    partitions = json.loads(sluice("-o", "json", "stream", "describe", topic, "--partitions"))
+    return partitions[0]["first"]
 
 
 def records_and_settings():
@@ -204,6 +218,25 @@ def m7_deleted_records():
     equal("the source's start", offsets("trimmed"), [5, 6])
 
 
+def m7_first_copy():
+    """A first copy is interrupted at offset 5, and the source then deletes offsets 0 to 6."""
+    for topic in ("unread", "read"):
+        create(topic)
+        write(topic, numbered(9))
+        migrate("copy", topic, env=faulty("corrupt"), status=1)
+        trim(topic, 7)
+    migrate("copy", "unread", "--dry-run", says="continue")
+    migrate("copy", "unread", says="No consumer has moved yet")
+    equal("the copy has no hole", offsets("unread"), [7, 8])
+    write("unread", numbered(3))
+    trim("unread", 10)
+    migrate("copy", "unread", status=1, says="deleted offsets 9 to 9")
+    commit_offset(TARGET, "eager", "read", 3)
+    migrate("copy", "read", "--dry-run", status=1, says="before they were read")
+    migrate("copy", "read", status=1, says="group 'eager' already reads the copy")
+    equal("its records stay", offsets("read"), [0, 1, 2, 3, 4])
+
+
 def m7_unusable_records():
     create("large")
     write("large", numbered(7))
@@ -292,8 +325,13 @@ def m9_groups():
     equal("the offset and its metadata", committed(), (7, "note"))
     equal("the consumer that was ahead", ahead.poll(60).offset(), 7)
     commit(new, 2)
+    migrate(*group, status=1, says="7 in the source, but at 2 in Sluice, so it would repeat")
+    commit(new, 9)
+    migrate(*group, status=1, says="7 in the source, but at 9 in Sluice, so it would skip")
+    equal("a local offset stays", committed()[0], 9)
+    migrate(*group, "--overwrite", "-o", "json", says='"copied":1')
+    equal("unless it is overwritten", committed(), (7, "note"))
     migrate(*group, "-o", "json", says='"kept":1')
-    equal("a local offset stays", committed()[0], 2)
     migrate("groups", "orders", "--group", "biling", "--force", status=1, says="no offsets")
 
 
@@ -326,14 +364,18 @@ def m9_group_offsets():
     commit(SOURCE, "team-ends", 0, 3, None, 9)
     commit(SOURCE, "team-ahead", 1, 4, 1)
     commit(SOURCE, "team-first", 1, 2, 3)
-    commit(TARGET, "team-first", 0)
+    commit(TARGET, "team-first", 1)
+    commit(SOURCE, "team-early", 1, 2, 3)
+    commit(TARGET, "team-early", None, 3)
     commit(SOURCE, "team-elsewhere", None, None, None, 0)
     expected = {"team-ends": (2, 0, 1, "moved"), "team-ahead": (0, 0, 0, "failed")}
     expected |= {"team-first": (2, 1, 0, "moved"), "team-elsewhere": (0, 0, 1, "moved")}
+    expected |= {"team-early": (0, 0, 0, "failed")}
     equal("the results", move("team-*", status=1, says="the copy ends at 3"), expected)
     expect_offsets("team-ends", 0, 3, None)
     expect_offsets("team-ahead", None, None, None)
-    expect_offsets("team-first", 0, 2, 3)
+    expect_offsets("team-first", 1, 2, 3)
+    expect_offsets("team-early", None, 3, None)
     sluice("group", "delete", "team-first")
     equal("a deleted group", move("team-first"), {"team-first": (3, 0, 0, "moved")})
     equal("no group", move("nobody-*", status=1, says="no group matches"), {})
@@ -394,6 +436,139 @@ def m11_mutants():
     migrate("verify", "replaced", says="equal")
 
 
+def m11_incomplete_copy():
+    create("lagging")
+    migrate("copy", "lagging")
+    write("lagging", numbered(3))
+    options = ("-o", "json", "--timeout", "1s")
+    migrate("verify", "lagging", *options, status=1, says='"compared":0,"lag":3,"result":"behind"')
+    with copier("lagging"):
+        migrate("verify", "lagging", "-o", "json", says='"compared":3,"lag":0,"result":"equal"')
+
+
+def m13_retention(topic, setting, kept, claimed, more=None):
+    """Like Kafka with its segments, the source keeps more than its settings claim."""
+
+    def run(verb, *options, **expected):
+        sluice("migrate", verb, "--source", source, "--topic", topic, *options, **expected)
+
+    def move(group, offset, *options, **expected):
+        commit_offset(SOURCE, f"{topic}-{group}", topic, offset)
+        run("groups", "--group", f"{topic}-{group}", *options, **expected)
+
+    create(topic, 1, {setting: kept} | (more or {}))
+    records = [{"key": str(i), "value": os.urandom(100000)} for i in range(60)]
+    write(topic, records)
+    values = kept.encode(), claimed.encode()
+    with clients.altered_source(DESCRIBE_CONFIGS, lambda r, _: r.replace(*values)) as source:
+        run("copy", "--dry-run", says=f"{setting}{', but' if 'bytes' in setting else ' after'}")
+        run("copy", "--once")
+        time.sleep(70)  # longer than the shortest retention, and than the interval of its checks
+        equal(f"{topic}: the copy keeps what the source keeps", offsets(topic), list(range(60)))
+        trim(topic, 2)
+        run("copy", "--once")
+        until_equal(10, lambda: first_offset(topic), 2)
+        equal(f"{topic}: and no more", offsets(topic), list(range(2, 60)))
+        move("dead", 1, status=1, says="at offset 1, but the copy starts at 2. Kafka has deleted")
+        move("dead", 1, "--accept-loss", topic, says="accepted a loss")
+        move("slow", 5)
+        unread = f"group '{topic}-slow' has yet to read offsets 5 to "
+        run("finish", status=1, says=unread)
+        sluice("migrate", "finish", "--without-source", "--topic", topic, status=1, says=unread)
+        commit_offset(TARGET, f"{topic}-slow", topic, 60)
+        run("finish", status=1, says=f"group '{topic}-dead' has yet to read offsets 2 to ")
+        equal(f"{topic}: a refusal deletes nothing", offsets(topic), list(range(2, 60)))
+        run("finish", "--accept-loss", topic, says="accepted a loss")
+        wait_for(f"{topic}: the retention applies", 60, lambda: first_offset(topic) > 5)
+        move("late", 5, status=1, says="Run its consumers on Kafka until they get there")
+        move("late", 60)
+
+
+def m13_size():
+    m13_retention("sized", "retention.bytes", "91000007", "01000007")
+
+
+def m13_time():
+    m13_retention("timed", "retention.ms", "90060007", "00060007")
+
+
+def m13_compacted():
+    more = clients.COMPACTED | {"cleanup.policy": "compact,delete"}
+    m13_retention("windowed", "retention.ms", "90060009", "00060009", more)
+
+
+def append_times():
+    def read_times(servers):
+        consumer = Consumer(settings(servers, group_id="test"))
+        consumer.assign([TopicPartition("appended", 0, 1)])
+        times = [consumer.poll(60).timestamp() for _ in range(8)]
+        consumer.close()
+        return times
+
+    create("appended", 1, {"message.timestamp.type": "LogAppendTime"})
+    for _ in range(3):
+        write("appended", numbered(3))
+    migrate("copy", "appended")
+    expected = read_times(SOURCE)
+    check("several append times", len(set(expected)) >= 3)
+    equal("their type", {kind for kind, _ in expected}, {TIMESTAMP_LOG_APPEND_TIME})
+    equal("during the migration", read_times(TARGET), expected)
+    migrate("finish", "appended")
+    equal("after it", read_times(TARGET), expected)
+
+
+def different_settings():
+    values = {"unclean.leader.election.enable": "true", "remote.storage.enable": "true"}
+    create("different", 1, values | {"min.insync.replicas": "1", "cleanup.policy": "compact"})
+    for warning in (f"no effect in Sluice: {', '.join(values)}\n", "majority", "a day old"):
+        migrate("copy", "different", "--dry-run", says=warning)
+
+
+def progress_of(topic):
+    return json.loads(sluice("-o", "json", "stream", "describe", topic)).get("migration_progress")
+
+
+def leader_metric(name):
+    pages = [urlopen(f"{u}/metrics").read() for u in os.environ["ADMIN_ENDPOINTS"].split(",")]
+    found = re.search(rf"^sluice_{name}\S* (\d+)$", b"".join(pages).decode(), re.MULTILINE)
+    return int(found[1]) if found else -1
+
+
+def stalled_partition():
+    """The source's client stops fetching at offset 5, without an error."""
+    create("frozen")
+    write("frozen", numbered(9))
+    command = ["sluice", "migrate", "copy", "--source", SOURCE, "--topic", "frozen"]
+    with clients.Background(command, faulty("freeze")) as copy:
+        copy.expect("lag 4;")
+        progress = progress_of("frozen")
+        equal("the cluster has the lag", (progress["lag"], progress["stalled"]), (4, False))
+        copy.expect("stalled at offset 5")
+        copy.expect("lag 0;")
+    equal("the partition recovers", offsets("frozen"), list(range(9)))
+
+
+def stalled_copy():
+    create("stuck", 2)
+    write("stuck", numbered(9))
+    command = ["sluice", "migrate", "copy", "--source", SOURCE, "--topic", "stuck"]
+    with clients.Background(command, faulty("corrupt")):
+        wait_for("the stream exists", 20, lambda: "stuck" in sluice("stream", "list"))
+        wait_for("a partition stops", 20, lambda: progress_of("stuck")["stalled_partitions"] == 1)
+        sluice("stream", "describe", "stuck", says="STALLED; lag 4; no progress in 1 of")
+        sluice("-o", "json", "cluster", "check", says="migration_stalled")
+        equal("the finding's metric", leader_metric('health_finding{kind="migration_stalled"'), 1)
+        check("the lag's metric", leader_metric("migration_lag_offsets") >= 4)
+    with copier("stuck"):
+        wait_for("the copy recovers", 20, lambda: progress_of("stuck")["lag"] == 0)
+        check("and is not stalled", not progress_of("stuck")["stalled"])
+    wait_for("the copier is missed", 20, lambda: progress_of("stuck")["stalled"] or time.sleep(2))
+    check("with its last contact", progress_of("stuck")["contact_age_ms"] > 60000)
+    check("also in a metric", leader_metric("migration_contact_age_seconds") >= 60)
+    migrate("finish", "stuck")
+    equal("a finished stream has no progress", progress_of("stuck"), None)
+
+
 def m5_failures():
     with clients.load() as committed, copier("load-*") as first, copier("load-*") as second:
         first.expect("copied")
@@ -427,8 +602,11 @@ INDEPENDENT = [m10_finish, m11_mutants, m7_deleted_records, m7_unusable_records,
 INDEPENDENT += [m8_recreated, m9_groups, records_and_settings, refusals]
 INDEPENDENT += [redpanda_settings, moved_coordinator, zero_bytes_in_header_names]
 INDEPENDENT += [leaderless_partition, oversized_limit, m9_group_offsets]
-with ThreadPoolExecutor(4) as cases:
-    list(cases.map(run, INDEPENDENT))
+INDEPENDENT += [m7_first_copy, m11_incomplete_copy, append_times, different_settings]
+WAITING = [m13_size, m13_time, m13_compacted, stalled_partition, stalled_copy]
+with ThreadPoolExecutor(4) as cases, ThreadPoolExecutor(len(WAITING)) as waiting:
+    for outcomes in (waiting.map(run, WAITING), cases.map(run, INDEPENDENT)):
+        list(outcomes)
 run(m5_failures)
 run(m8_restored)
 run(many_partitions)

@@ -9,6 +9,17 @@
 
 enum { FAULTY_OFFSET = 5, OVERSIZED_BYTES = 11 << 20 };
 
+static int starts;
+
+int rd_kafka_consume_start_queue(rd_kafka_topic_t *rkt, int32_t partition, int64_t offset,
+                                 rd_kafka_queue_t *rkqu)
+{
+    __typeof__(rd_kafka_consume_start_queue) *start;
+    *(void **)&start = dlsym(RTLD_NEXT, "rd_kafka_consume_start_queue");
+    starts++;
+    return start(rkt, partition, offset, rkqu);
+}
+
 rd_kafka_message_t *rd_kafka_consume_queue(rd_kafka_queue_t *rkqu, int timeout_ms)
 {
     static char oversized[OVERSIZED_BYTES];
@@ -16,6 +27,13 @@ rd_kafka_message_t *rd_kafka_consume_queue(rd_kafka_queue_t *rkqu, int timeout_m
     *(void **)&consume = dlsym(RTLD_NEXT, "rd_kafka_consume_queue");
     rd_kafka_message_t *m = consume(rkqu, timeout_ms);
     const char *fault = getenv("FAULT");
+    if (m != NULL && fault != NULL && strcmp(fault, "freeze") == 0) { /* until it starts again */
+        if (starts > 1 || m->offset < FAULTY_OFFSET) {
+            return m;
+        }
+        rd_kafka_message_destroy(m);
+        return NULL;
+    }
     if (m == NULL || m->err != 0 || m->offset != FAULTY_OFFSET || fault == NULL) {
         return m;
     }

@@ -5,6 +5,6 @@
 #include "client/cli/cli.h"
 
 extern const struct cli_command cli_migrate_copy, cli_migrate_groups, cli_migrate_verify,
-    cli_migrate_finish;
+    cli_migrate_finish, cli_migrate_acls;
 
 #endif

@@ -2,6 +2,8 @@
  * partition discards what it has read, and starts again at the copy's end (M5). */
 #include "client/cli/migrate/copy.h"
 
+#include "client/cli/migrate/retention.h"
+
 enum { BATCH_TARGET_BYTES = 512 << 10 };
 
 struct copy_batch {
@@ -19,11 +21,19 @@ static void free_first_batch(struct copy_batches *list)
     free(b);
 }
 
+static void note_advance(struct partition_copy *p)
+{
+    p->advanced_ms = migrate_now_ms(p->copier->migration);
+    p->restart_after_ms = MIGRATION_STALL_MS;
+}
+
 struct partition_copy *copy_partition_open(struct copier *c, struct migrate_topic *t,
                                            uint32_t index)
 {
     struct partition_copy *p = xmalloc(sizeof *p);
     *p = (struct partition_copy){.copier = c, .topic = t, .index = index, .goal = UINT64_MAX};
+    p->previous_end = UINT64_MAX;
+    note_advance(p);
     STAILQ_INIT(&p->sealed);
     STAILQ_INIT(&p->sending);
     p->caught_up = p->pending = copy_topic_load(t);
@@ -73,6 +83,32 @@ static bool accept_loss(struct partition_copy *p, char loss[ERR_MAX])
 
 /* ---- starting ---- */
 
+/* M7: handles offsets that the source has deleted before they were read. Returns true if the
+ * partition may continue at `start`. */
+static bool skip_deleted(struct partition_copy *p, uint64_t start)
+{
+    struct migration *m = p->copier->migration;
+    char loss[ERR_MAX], reason[ERR_MAX];
+    int code = copy_topic_check_unread(m, p->topic, reason);
+    /* Trimming first ensures that the copy never has a hole, even after an interruption. */
+    code = code == 0 ? migrate_trim(m, p->topic, p->index, start, reason) : code;
+    if (code == 0) {
+        migrate_report(p->topic, p->index,
+                       "the source now starts at offset %" PRIu64 ", and so will the copy. No "
+                       "consumer has moved yet",
+                       start);
+        p->trim_to = start;
+        return true;
+    }
+    if (migrate_may_retry(code)) {
+        fail_partition(p, true, reason);
+        return false;
+    }
+    err_set(loss, "the source deleted offsets %" PRIu64 " to %" PRIu64 " before they were read%s%s",
+            p->copied, start - 1, reason[0] != '\0' ? ", and " : "", reason);
+    return accept_loss(p, loss);
+}
+
 static void start_partition(struct partition_copy *p)
 {
     struct migration *m = p->copier->migration;
@@ -90,12 +126,8 @@ static void start_partition(struct partition_copy *p)
         p->trim_to = start;
         /* No missed tombstone affects an empty copy. */
         p->caught_up = p->pending = (struct caught_up){p->copier->sampled_ms, UINT64_MAX};
-    } else if (start > p->copied) {
-        err_set(err, "the source deleted offsets %" PRIu64 " to %" PRIu64 " before they were read",
-                p->copied, start - 1);
-        if (!accept_loss(p, err)) {
-            return;
-        }
+    } else if (start > p->copied && !skip_deleted(p, start)) {
+        return;
     }
     if (p->copied == 0 && start > 0) {
         migrate_report(p->topic, p->index, "the source starts at offset %" PRIu64, start);
@@ -114,10 +146,61 @@ static void note_progress(struct partition_copy *p)
     }
 }
 
+static uint64_t get_stall_ms(const struct partition_copy *p)
+{
+    const struct source_range *range = &p->topic->source.ranges[p->index];
+    bool has_lag = range->leaderless || p->copied < range->stable;
+    return has_lag ? migrate_now_ms(p->copier->migration) - p->advanced_ms : 0;
+}
+
+bool copy_partition_is_stalled(const struct partition_copy *p)
+{
+    return get_stall_ms(p) >= MIGRATION_STALL_MS;
+}
+
+/* librdkafka can stop fetching a partition without an error, so a stalled one starts again. */
+static void watch_progress(struct partition_copy *p)
+{
+    const struct source_range *range = &p->topic->source.ranges[p->index];
+    p->is_current = !range->leaderless && p->copied >= min_u64(p->previous_end, range->stable);
+    p->previous_end = range->stable;
+    if (!range->leaderless && p->copied >= range->stable) {
+        note_advance(p);
+    } else if (p->cursor.topic != NULL && get_stall_ms(p) >= p->restart_after_ms) {
+        char reason[ERR_MAX];
+        err_set(reason, "stalled at offset %" PRIu64 " for %" PRIu64 " seconds", p->copied,
+                get_stall_ms(p) / 1000);
+        p->restart_after_ms = 2 * get_stall_ms(p);
+        fail_partition(p, true, reason);
+    }
+}
+
+void copy_partition_trim(struct partition_copy *p)
+{
+    struct migration *m = p->copier->migration;
+    uint64_t deleted_to = min_u64(p->topic->source.ranges[p->index].start, p->copied), expired_to;
+    if (p->cursor.topic == NULL || deleted_to <= p->trimmed) {
+        return;
+    }
+    char err[ERR_MAX];
+    int code = retention_find_expired(m, p->topic, p->index, &expired_to, err);
+    uint64_t offset = min_u64(deleted_to, expired_to);
+    /* Small steps would rewrite a compacted stream constantly. */
+    p->trim_due = p->trim_due > p->trimmed ? p->trim_due : deleted_to;
+    if (code == 0 && offset >= p->trim_due) {
+        code = migrate_trim(m, p->topic, p->index, offset, err);
+        p->trimmed = code == 0 ? offset : p->trimmed;
+    }
+    if (code != 0) {
+        migrate_report(p->topic, p->index, "cannot delete expired records: %s; retrying", err);
+    }
+}
+
 void copy_partition_refresh(struct partition_copy *p)
 {
     const struct source_range *range = &p->topic->source.ranges[p->index];
     const Sluice__ShardInfo *shard = migrate_find_shard(p->topic, p->index);
+    watch_progress(p);
     if (range->leaderless) { /* M7: an outdated range must not count as having caught up */
         fail_partition(p, true, SOURCE_NO_LEADER);
         return;
@@ -146,6 +229,7 @@ void copy_partition_refresh(struct partition_copy *p)
         if (code != 0) {
             fail_partition(p, migrate_may_retry(code), err);
         } else {
+            p->trimmed = p->trim_to;
             p->trim_to = 0;
         }
     }
@@ -248,6 +332,7 @@ static void on_put(const struct sluice_result *r, void *user)
         p->copier->records += b->records;
         p->copier->bytes += b->raw_bytes;
         note_progress(p);
+        note_advance(p);
         free_first_batch(&p->sending);
         put_next_batch(p);
     } else {

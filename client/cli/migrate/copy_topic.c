@@ -1,10 +1,13 @@
 /* See copy.h. This file gives a stream the settings and partitions of its topic, and its tag. */
 #include "client/cli/migrate/copy.h"
 
+#include "client/cli/migrate/retention.h"
+#include "client/cli/streams/stream_compaction.h"
 #include "proto/util/array.h"
 #include "proto/util/str.h"
 
 enum { PARTITIONS_LIMIT = 10000, SAVE_MS = 600000, SAVES_PER_PERIOD = 10 };
+#define FIRST_COPY_RUNNING "running"
 
 static bool has_setting(const Sluice__TopicSettings *stored, const char *name, const char *value)
 {
@@ -86,10 +89,18 @@ static int plan_topic(struct migration *m, struct migrate_topic *t, Sluice__Topi
     return unchanged ? 0 : plan_settings(m, t, plan, err);
 }
 
-int copy_topic_check(struct migration *m, struct migrate_topic *t, char err[ERR_MAX])
+int copy_topic_check(struct migration *m, struct migrate_topic *t, struct strbuf *inert,
+                     char err[ERR_MAX])
 {
     Sluice__TopicConfigReply *plan = NULL;
     int code = plan_topic(m, t, &plan, err);
+    for (size_t i = 0; plan != NULL && i < plan->n_values; i++) {
+        const Sluice__TopicConfigValue *v = plan->values[i];
+        if (v->is_set && strcmp(v->value, v->default_value) != 0 &&
+            strcasestr(v->help, "no effect") != NULL) {
+            strbuf_printf(inert, "%s%s", inert->len > 0 ? ", " : "", v->name);
+        }
+    }
     cli_free(plan);
     return code;
 }
@@ -102,6 +113,11 @@ static int create_stream(struct migration *m, struct migrate_topic *t,
     create.shards = t->source.n_partitions;
     create.by_partition = true;
     create.migration = t->source.id;
+    Sluice__Tag tag = SLUICE__TAG__INIT, *tags = &tag;
+    tag.key = (char *)MIGRATE_TAG_FIRST_COPY;
+    tag.value = (char *)FIRST_COPY_RUNNING;
+    create.tags = &tags;
+    create.n_tags = 1;
     if (settings != NULL) {
         create.topic = settings->topic;
         create.record_max = settings->record_max;
@@ -166,4 +182,27 @@ int copy_topic_save(struct migration *m, const struct migrate_topic *t, char err
     char text[64];
     snprintf(text, sizeof text, "%" PRIu64 " %" PRIu64, all.at_ms, all.safe_ms);
     return migrate_set_tag(m, t, MIGRATE_TAG_CAUGHT_UP, text, err);
+}
+
+static bool is_first_copy(const struct migrate_topic *t)
+{
+    return strcmp(migrate_get_tag(t, MIGRATE_TAG_FIRST_COPY), FIRST_COPY_RUNNING) == 0;
+}
+
+/* A program that stores its own offsets is invisible, and may start once the copy has caught up. */
+int copy_topic_check_unread(struct migration *m, const struct migrate_topic *t, char err[ERR_MAX])
+{
+    err[0] = '\0';
+    return is_first_copy(t) && !stream_is_compacted(t->stream)
+               ? retention_check_no_groups(m, t, err)
+               : SLUICE_E_REFUSED;
+}
+
+int copy_topic_end_first_copy(struct migration *m, const struct migrate_topic *t, char err[ERR_MAX])
+{
+    bool ends = is_first_copy(t);
+    for (uint32_t p = 0; ends && p < t->copy->n_partitions; p++) {
+        ends = t->copy->partitions[p]->is_current;
+    }
+    return ends ? migrate_set_tag(m, t, MIGRATE_TAG_FIRST_COPY, "done", err) : 0;
 }

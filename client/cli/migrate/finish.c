@@ -1,6 +1,7 @@
 /* `sluice migrate finish`: makes complete copies of quiet topics writable (M10). */
 #include "client/cli/migrate/commands.h"
 #include "client/cli/migrate/overlap.h"
+#include "client/cli/migrate/retention.h"
 
 enum { QUIET_MS = 10000, POLL_MS = 500, APPLY_POLL_MS = 50 };
 
@@ -54,10 +55,10 @@ static int check_ends(struct migration *m, uint64_t *sum, char err[ERR_MAX])
     return 0;
 }
 
-/* A quiet period that begins before the timeout may end after it. */
+/* The quiet period may end after the timeout, but does not start again then. */
 static bool await_quiet(struct migration *m, char err[ERR_MAX])
 {
-    uint64_t deadline_ms = migrate_now_ms(m) + m->timeout_ms, since_ms = 0;
+    uint64_t deadline_ms = m->deadline_ms, since_ms = 0;
     for (uint64_t previous = 0;; cli_sleep(m->cli, POLL_MS)) {
         uint64_t sum = 0, started_ms = migrate_now_ms(m);
         int code = check_ends(m, &sum, err);
@@ -70,7 +71,7 @@ static bool await_quiet(struct migration *m, char err[ERR_MAX])
         if (code != 0 && (!migrate_may_retry(code) || started_ms >= deadline_ms)) {
             return false;
         }
-        if (started_ms >= deadline_ms) {
+        if (started_ms >= deadline_ms && previous != 0) {
             return err_fail(err, "the source still receives records. Stop the producers");
         }
         previous = code == 0 ? sum : 0;
@@ -114,6 +115,17 @@ static int compare_last_records(struct migration *m, struct migrate_topic *t)
         source_stop(&m->source, &all[p].cursor);
     }
     free(all);
+    return status;
+}
+
+/* Reports the losses of all topics. Returns the exit status. */
+static int check_readers(struct migration *m)
+{
+    int status = CLI_DONE;
+    for (size_t i = 0; i < m->n_topics; i++) {
+        const struct migrate_topic *t = migrate_topic_at(m, i);
+        status = t->finished || retention_check_finish(m, t) == CLI_DONE ? status : CLI_FAILED;
+    }
     return status;
 }
 
@@ -183,6 +195,7 @@ static int finish_topics(struct migration *m)
         struct migrate_topic *t = migrate_topic_at(m, i);
         status = t->finished ? CLI_DONE : compare_last_records(m, t);
     }
+    status = status == CLI_DONE ? check_readers(m) : status;
     for (size_t i = 0; status == CLI_DONE && i < m->n_topics; i++) {
         struct migrate_topic *t = migrate_topic_at(m, i);
         if (!t->finished && prepare_stream(m, t, err) != 0) {
@@ -212,7 +225,8 @@ static int finish_without_source(struct cli *c)
         status = cli_describe(c, name, &t.description);
         if (status == CLI_DONE) {
             t.stream = t.description->stream;
-            status = make_writable(&m, &t);
+            status = migration_source(t.stream) != NULL ? retention_check_finish(&m, &t) : status;
+            status = status == CLI_DONE ? make_writable(&m, &t) : status;
             cli_free(t.description);
         }
     }
@@ -246,5 +260,8 @@ const struct cli_command cli_migrate_finish = {
     "End the copying of topics whose producers have stopped, and make them writable.",
     {MIGRATE_OPTIONS("(required)"),
      {"timeout", "DURATION", "how long to wait for the source to become quiet (default: 1m)"},
-     {"without-source", NULL, "if the source is lost: check nothing, and keep what was copied"}},
+     {"without-source", NULL, "if the source is lost: do not check that the copy is complete"},
+     {"accept-loss", "PATTERN",
+      "finish these topics even if that deletes records which a group has yet to read; can be "
+      "repeated"}},
     run_finish};

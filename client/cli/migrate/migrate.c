@@ -98,10 +98,13 @@ int migrate_run(struct cli *c, int (*run)(struct migration *m))
         !cli_duration_in(c, "timeout", 1000, TIMEOUT_S, 1, TIMEOUT_MAX_S, &timeout_s)) {
         return CLI_USAGE;
     }
-    struct migration m = {.cli = c, .timeout_ms = timeout_s * 1000};
+    struct migration m = {.cli = c};
     int status = cli_open(c) ? source_open(&m.source, c, "source") : CLI_FAILED;
     status = status == CLI_DONE ? select_topics(&m) : status;
-    status = status == CLI_DONE ? run(&m) : status;
+    if (status == CLI_DONE) {
+        m.deadline_ms = migrate_now_ms(&m) + timeout_s * 1000;
+        status = run(&m);
+    }
     source_close(&m.source);
     for (size_t i = 0; i < m.n_topics; i++) {
         struct migrate_topic *t = migrate_topic_at(&m, i);

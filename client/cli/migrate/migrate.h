@@ -8,9 +8,14 @@
 #include "client/cli/migrate/source.h"
 
 /* clang-format off */
-#define MIGRATE_OPTIONS(topic_default) \
+#define MIGRATE_SOURCE_OPTIONS \
     {"source", "LIST", "Kafka's bootstrap servers as HOST:PORT,..."}, \
-    {"source-config", "FILE", "properties of a Kafka client, such as those for TLS and SASL"}, \
+    {"source-config", "FILE", "properties of a Kafka client, such as those for TLS and SASL"}
+#define MIGRATE_TARGET_OPTIONS \
+    {"target", "LIST", "Sluice's Kafka listeners as HOST:PORT,..."}, \
+    {"target-config", "FILE", "properties of a Kafka client for Sluice"}
+#define MIGRATE_OPTIONS(topic_default) \
+    MIGRATE_SOURCE_OPTIONS, \
     {"topic", "PATTERN", "a topic's name, with * and ? as wildcards; can be repeated " \
                          topic_default}, \
     {"exclude", "PATTERN", "omit these topics; can be repeated"}
@@ -18,16 +23,19 @@
 #define MIGRATE_ALL_TOPICS "(default: all that do not begin with two underscores)"
 
 /* Tags of a stream. The first has the two numbers of a `struct caught_up` (copy.h). The second
- * has the source's id and the sum of its ends when the migration was finished. */
+ * has the source's id and the sum of its ends when the migration was finished. The third is
+ * "running" until the copy has caught up for the first time, and then "done". */
 #define MIGRATE_TAG_CAUGHT_UP "migration-caught-up"
 #define MIGRATE_TAG_FINISHED "migrated-from"
+#define MIGRATE_TAG_FIRST_COPY "migration-first-copy"
 
 struct migrate_topic {
     struct source_topic source;
     Sluice__StreamReply *description; /* NULL until the stream has been found */
     Sluice__StreamInfo *stream;       /* in the description */
     bool finished;
-    struct topic_copy *copy; /* only in `copy` */
+    struct topic_copy *copy;           /* only in `copy` */
+    Sluice__MigrationProgress *report; /* that migrate_describe() sends, or NULL */
 };
 
 struct migration {
@@ -35,7 +43,7 @@ struct migration {
     struct kafka_source source;
     struct source_topic **topics; /* each in a migrate_topic; none is ever removed */
     size_t n_topics, capacity;
-    uint64_t timeout_ms; /* of --timeout */
+    uint64_t deadline_ms; /* of --timeout, on the clock of migrate_now_ms() */
 };
 
 static inline struct migrate_topic *migrate_topic_at(const struct migration *m, size_t i)
@@ -92,6 +100,10 @@ struct migrate_position {
 int migrate_query_shard(struct migration *m, const struct migrate_topic *t,
                         const Sluice__ShardInfo *shard, struct migrate_position *out,
                         char err[ERR_MAX]);
+/* Waits until the copy has reached the offset, or --timeout is over. `whose` begins the message, as
+ * in "the group is". */
+int migrate_await_offset(struct migration *m, struct migrate_topic *t, uint32_t partition,
+                         uint64_t offset, const char *whose, char err[ERR_MAX]);
 /* Moves the partition's start to the offset, unless the cleanup policy is `compact` alone. */
 int migrate_trim(struct migration *m, const struct migrate_topic *t, uint32_t partition,
                  uint64_t offset, char err[ERR_MAX]);

@@ -17,6 +17,7 @@ enum {
     RD_E_AUTHENTICATION = -169,
     RD_E_NO_ENTRY = -156,
     RD_E_UNKNOWN_TOPIC = 3,
+    RD_E_REQUEST_TIMED_OUT = 7,
     RD_E_TOPIC_AUTHORIZATION = 29
 };
 enum { RD_CONSUMER = 1, RD_CONF_UNKNOWN = -2, RD_RESOURCE_TOPIC = 2, RD_ADMIN_ANY = 0 };
@@ -142,6 +143,21 @@ struct rd_metadata {
     X(void, ListConsumerGroupOffsets_destroy, (void *)) \
     X(void, ListConsumerGroupOffsets, (void *, void **, size_t, void *, void *)) \
     X(void **, ListConsumerGroupOffsets_result_groups, (void *, size_t *)) \
+    X(void *, AclBindingFilter_new, \
+      (int, const char *, int, const char *, const char *, int, int, char *, size_t)) \
+    X(void, AclBinding_destroy, (void *)) \
+    X(int, AclBinding_restype, (void *)) \
+    X(char *, AclBinding_name, (void *)) \
+    X(int, AclBinding_resource_pattern_type, (void *)) \
+    X(char *, AclBinding_principal, (void *)) \
+    X(char *, AclBinding_host, (void *)) \
+    X(int, AclBinding_operation, (void *)) \
+    X(int, AclBinding_permission_type, (void *)) \
+    X(void, DescribeAcls, (void *, void *, void *, void *)) \
+    X(void **, DescribeAcls_result_acls, (void *, size_t *)) \
+    X(void, CreateAcls, (void *, void **, size_t, void *, void *)) \
+    X(void **, CreateAcls_result_acls, (void *, size_t *)) \
+    X(void *, acl_result_error, (void *)) \
     X(void *, group_result_error, (void *)) \
     X(struct rd_partitions *, group_result_partitions, (void *))
 

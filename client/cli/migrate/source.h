@@ -94,5 +94,9 @@ json_t *source_list_groups(struct kafka_source *s, char err[ERR_MAX]);
 /* Returns a group's committed offsets, or NULL. The caller destroys *event, which owns them. */
 const struct rd_partitions *source_query_group(struct kafka_source *s, const char *group,
                                                void **event, char err[ERR_MAX]);
+/* Returns an event for DescribeAcls_result_acls(), or NULL. The caller destroys it. */
+void *source_query_acls(struct kafka_source *s, char err[ERR_MAX]);
+/* Returns an event for CreateAcls_result_acls(), or NULL if the outcome is unknown. */
+void *source_create_acls(struct kafka_source *s, void **bindings, size_t n, char err[ERR_MAX]);
 
 #endif

@@ -1,8 +1,9 @@
-/* See source.h. This file queries topics, offsets and groups. */
+/* See source.h. This file queries topics, offsets, groups and ACLs. */
 #include "client/cli/migrate/source.h"
 
 #include <ctype.h>
 
+#include "proto/kafka_acl.h"
 #include "proto/util/array.h"
 #include "proto/util/str.h"
 
@@ -315,4 +316,22 @@ const struct rd_partitions *source_query_group(struct kafka_source *s, const cha
         return NULL;
     }
     return offsets;
+}
+
+/* ---- ACLs ---- */
+
+void *source_query_acls(struct kafka_source *s, char err[ERR_MAX])
+{
+    void *filter = s->rd.AclBindingFilter_new(ACL_ANY, NULL, ACL_ANY, NULL, NULL, ACL_ANY, ACL_ANY,
+                                              err, ERR_MAX);
+    sluice_assert(filter != NULL);
+    s->rd.DescribeAcls(s->admin, filter, s->options, s->results);
+    s->rd.AclBinding_destroy(filter);
+    return await_result(s, "ACLs", err);
+}
+
+void *source_create_acls(struct kafka_source *s, void **bindings, size_t n, char err[ERR_MAX])
+{
+    s->rd.CreateAcls(s->admin, bindings, n, s->options, s->results);
+    return await_result(s, "ACLs", err);
 }

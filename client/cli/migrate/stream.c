@@ -5,6 +5,8 @@
 #include "proto/util/array.h"
 #include "proto/util/str.h"
 
+enum { POLL_MS = 500 };
+
 bool migrate_may_retry(int code)
 {
     return sluice_error_retry(code) != SLUICE_RETRY_NEVER || code == SLUICE_E_NOT_ACTIVE ||
@@ -104,6 +106,7 @@ int migrate_describe(struct migration *m, struct migrate_topic *t, char err[ERR_
     Sluice__StreamReply *reply;
     request.name = t->source.name;
     request.fresh = true;
+    request.progress = t->report;
     int code = migrate_request(m, FRAME_STREAM_DESCRIBE, &request.base, NULL, &reply, err);
     if (code == 0 &&
         (reply->stream == NULL || reply->stream->status == SLUICE__STREAM_INFO__STATUS__DELETING)) {
@@ -159,6 +162,31 @@ int migrate_query_shard(struct migration *m, const struct migrate_topic *t,
     return code;
 }
 
+int migrate_await_offset(struct migration *m, struct migrate_topic *t, uint32_t partition,
+                         uint64_t offset, const char *whose, char err[ERR_MAX])
+{
+    for (;; cli_sleep(m->cli, POLL_MS)) {
+        struct migrate_position at;
+        int code = t->stream != NULL ? 0 : migrate_describe(m, t, err);
+        if (code == 0) {
+            code = migrate_query_shard(m, t, migrate_find_shard(t, partition), &at, err);
+        }
+        if (code == 0 && at.end < offset) {
+            code = err_code(SLUICE_E_NOT_READY, err,
+                            "%s at offset %" PRIu64 ", but the copy ends at %" PRIu64
+                            ". Check that 'sluice migrate copy' is running",
+                            whose, offset, at.end);
+        }
+        if (code == 0 || !migrate_may_retry(code) || migrate_now_ms(m) >= m->deadline_ms) {
+            return code;
+        }
+        code = migrate_describe(m, t, err); /* new partitions replace shards */
+        if (code != 0 && !migrate_may_retry(code)) {
+            return code;
+        }
+    }
+}
+
 int migrate_trim(struct migration *m, const struct migrate_topic *t, uint32_t partition,
                  uint64_t offset, char err[ERR_MAX])
 {
@@ -179,6 +207,11 @@ int migrate_trim(struct migration *m, const struct migrate_topic *t, uint32_t pa
             trim.offset = min_u64(offset, at.end) - shard->base_offset;
             const struct sluice_call_options o = {.stream = t->source.name, .shard = trim.shard};
             code = migrate_request(m, FRAME_STREAM_TRIM, &trim.base, &o, NULL, err);
+        } else if (code == 0 && at.log_start > shard->base_offset && stream_compacts(t->stream) &&
+                   stream_compaction_trim_shard(m->cli, t->stream, shard->shard,
+                                                min_u64(offset, at.end) - shard->base_offset) !=
+                       0) {
+            code = err_code(SLUICE_E_NOT_READY, err, "cannot delete compacted records");
         }
     }
     return code;

@@ -249,8 +249,23 @@ static bool compare_partition(struct verification *v, bool finished)
 
 struct verified_topic {
     uint64_t records, lag;
-    bool failed, differs;
+    bool failed, differs, behind;
 };
+
+/* Waits until the copy has what the source had at the command's start, since a comparison of the
+ * rest would prove little. Returns false if it has not. */
+static bool await_copy(struct migration *m, struct migrate_topic *t)
+{
+    bool complete = true;
+    for (uint32_t p = 0; p < t->source.n_partitions && !t->finished; p++) {
+        char err[ERR_MAX];
+        if (migrate_await_offset(m, t, p, t->source.ranges[p].stable, "the source was", err) != 0) {
+            migrate_report(t, p, "%s", err);
+            complete = false;
+        }
+    }
+    return complete;
+}
 
 static struct verified_topic verify_topic(struct migration *m, struct kafka_source *target,
                                           struct migrate_topic *t)
@@ -259,19 +274,24 @@ static struct verified_topic verify_topic(struct migration *m, struct kafka_sour
     struct verification v = {.sides = {{.cluster = &m->source, .topic = &t->source},
                                        {.cluster = target, .topic = &copy}},
                              .compacted = migrate_is_compacted(t)};
-    bool found = migrate_describe(m, t, v.err) == 0 && source_describe(target, &list, 1, v.err);
+    bool found = migrate_describe(m, t, v.err) == 0;
+    bool behind = found && !await_copy(m, t);
+    found = found && source_describe(target, &list, 1, v.err);
     if (found && (copy.lost != NULL || t->source.lost != NULL)) {
         found = err_fail(v.err, "the %s has no such topic, or the Kafka user may not read it",
                          copy.lost != NULL ? "target" : "source");
     }
-    struct verified_topic result = {.failed = !found};
+    struct verified_topic result = {.failed = !found, .behind = behind};
     if (!found) {
         migrate_report(t, SOURCE_ALL_PARTITIONS, "%s", v.err);
     }
     for (; found && v.partition < t->source.n_partitions; v.partition++) {
         bool exists = v.partition < copy.n_partitions;
         v.records = 0;
-        if (exists && !compare_partition(&v, t->finished)) {
+        if (!exists && !behind) {
+            migrate_report(t, v.partition, "the target does not list it");
+            result.failed = true;
+        } else if (exists && !compare_partition(&v, t->finished)) {
             migrate_report(t, v.partition, "%s", v.err);
             result.failed = true;
         }
@@ -296,8 +316,11 @@ static int verify_topics(struct migration *m, struct kafka_source *target)
     int status = CLI_DONE;
     for (size_t i = 0; i < m->n_topics; i++) {
         struct verified_topic r = verify_topic(m, target, migrate_topic_at(m, i));
-        const char *result = r.differs ? "different" : r.failed ? "failed" : "equal";
-        status = r.failed ? CLI_FAILED : status;
+        const char *result = r.differs  ? "different"
+                             : r.failed ? "failed"
+                             : r.behind ? "behind"
+                                        : "equal";
+        status = r.failed || r.behind ? CLI_FAILED : status;
         cli_table_cell(&table, "%s", m->topics[i]->name);
         cli_table_cell(&table, "%" PRIu64, r.records);
         cli_table_cell(&table, "%" PRIu64, r.lag);
@@ -332,6 +355,6 @@ const struct cli_command cli_migrate_verify = {
     0,
     "Compare the copied records with the source, by reading both as a Kafka consumer.",
     {MIGRATE_OPTIONS(MIGRATE_ALL_TOPICS),
-     {"target", "LIST", "Sluice's Kafka listeners as HOST:PORT,..."},
-     {"target-config", "FILE", "properties of a Kafka client for Sluice"}},
+     MIGRATE_TARGET_OPTIONS,
+     {"timeout", "DURATION", "how long to wait for the copy to catch up (default: 1m)"}},
     run_verify};
