@@ -8,7 +8,7 @@ from pathlib import Path
 
 import migrate_clients as clients
 from checks import check, equal, finish, until_equal, wait_for
-from confluent_kafka import Producer
+from confluent_kafka import TIMESTAMP_LOG_APPEND_TIME, Consumer, Producer, TopicPartition
 from confluent_kafka.admin import NewPartitions
 from migrate_clients import SOURCE, TARGET, admin, copier, create, migrate, numbered, read, write
 
@@ -93,7 +93,7 @@ def kafka_features():
     write("huge", [*numbered(2), {"value": bytes(11 << 20)}, {"value": bytes(9 << 20)}])
     migrate("copy", "huge", "--dry-run", says="above Sluice's limit")
     migrate("copy", "huge", status=1, says="offset 2 exceeds 10 MiB")
-    migrate("verify", "huge")
+    migrate("verify", "huge", "--timeout", "1s", status=1, says="behind")
     Path("scram.properties").write_text(
         f"bootstrap.servers={os.environ['KAFKA_SCRAM_SERVER']}\n"
         "security.protocol=SASL_PLAINTEXT\nsasl.mechanism=SCRAM-SHA-256\n"
@@ -101,6 +101,10 @@ def kafka_features():
     )
     options = ("--source-config", "scram.properties", "--topic", "huge", "--accept-loss", "huge")
     clients.sluice("migrate", "copy", "--once", *options, says="copied 1 records")
+    consumer = Consumer(clients.settings(TARGET, group_id="test"))
+    consumer.assign([TopicPartition("huge", 0, 0)])
+    expected = (TIMESTAMP_LOG_APPEND_TIME, read(SOURCE, "huge")[0][4])
+    equal("an append time and its type", consumer.poll(60).timestamp(), expected)
 
 
 def check_high_offsets():
