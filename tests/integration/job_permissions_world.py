@@ -3,6 +3,7 @@
 import base64
 import json
 import os
+import re
 import socket
 import ssl
 import struct
@@ -50,7 +51,8 @@ class Sluice:
     def __call__(self, *words, **options):
         status, output = self.run(*words, **options)
         assert status == 0, (words, output)
-        return output
+        # While a node is down, a command that tries it first prints a warning.
+        return re.sub(r"(?m)^sluice: \S+: Connection refused: .*; retrying\n", "", output)
 
     def set_policy(self, name, *rules):
         statements = [
