@@ -146,6 +146,7 @@ enum {
     FEATURE_LEVEL_NEAR_BOUNDARIES = 17, /* see reshard_is_even() */
     /* Groups store when they began to read a topic, and their coordinators serve ListOffsets. */
     FEATURE_LEVEL_KAFKA_GROUP_STARTS = 17,
+    FEATURE_LEVEL_SITE_SETTINGS = 17, /* StoreBackup.node_settings */
     JOB_LEVEL_ADDED_PARTITIONS = 17,
     JOB_LEVEL_QUERY_REVISION_3 = 17,
     REPLAY_MARK_LEVEL = 17,         /* all workers know client/common/replay_mark.h */
