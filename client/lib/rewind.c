@@ -62,7 +62,7 @@ bool client_accept_cluster_id(struct node *n, ProtobufCBinaryData id)
         }
         client_report_rewind(c,
                              "the cluster was replaced: %s now belongs to another one, which has "
-                             "none of the previous records",
+                             "none of the previous records unless they were restored there",
                              n->address);
     }
     memcpy(c->cluster_id, id.data, sizeof none);

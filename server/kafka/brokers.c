@@ -7,6 +7,7 @@
 #include "server/lane/leader_hints.h"
 #include "server/state/map/map_listeners.h"
 #include "server/state/map/replica_count.h"
+#include "server/tiering/store/lane_store.h"
 
 enum { REMOTE_CHOICE_MS = 2000 };
 
@@ -90,10 +91,24 @@ bool kafka_node_takes_clients(const struct kafka_call *call, const struct map_no
            (node->id != call->lane->node->identity.node_id || kafka_find_substitute(call) == NULL);
 }
 
+static void dismiss(const struct kafka_call *call)
+{
+    if (call->connection->dismissed_ms == 0) {
+        call->connection->dismissed_ms = env_now_ms(call->lane->env);
+    }
+}
+
 void kafka_dismiss_if_withdrawn(const struct kafka_call *call)
 {
-    if (kafka_find_substitute(call) != NULL && call->connection->dismissed_ms == 0) {
-        call->connection->dismissed_ms = env_now_ms(call->lane->env);
+    if (kafka_find_substitute(call) != NULL) {
+        dismiss(call);
+    }
+}
+
+void kafka_dismiss_if_handed_over(const struct kafka_call *call)
+{
+    if (lane_store_is_handed_over(call->lane)) {
+        dismiss(call);
     }
 }
 

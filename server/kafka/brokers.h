@@ -35,6 +35,9 @@ bool kafka_node_takes_clients(const struct kafka_call *call, const struct map_no
 /* Closes the connection shortly if this node has a substitute. Its map gets older, and only a
  * closed connection makes a client request metadata from the brokers that it has just learned. */
 void kafka_dismiss_if_withdrawn(const struct kafka_call *call);
+/* Closes a producer's connection shortly if the cluster was handed over. The client then resolves
+ * the broker's name again, which may lead to the new cluster by now. */
+void kafka_dismiss_if_handed_over(const struct kafka_call *call);
 /* If this node reaches no majority of the shard's replicas, returns one with the listener that it
  * does not reach: a majority can only be on that side, and clients may still get there. Otherwise
  * returns NULL. The choice changes over time, because that node may be down. A NULL shard means

@@ -114,7 +114,7 @@ struct kafka_connection {
     TAILQ_ENTRY(kafka_connection) link;
     enum kafka_connection_state state;
     uint64_t id, accepted_ms, active_ms;
-    uint64_t dismissed_ms; /* of kafka_dismiss_if_withdrawn(), or 0 */
+    uint64_t dismissed_ms; /* of a dismissal (brokers.h), or 0 */
     char peer[96];
 
     struct caller caller; /* CALLER_NOBODY until it is authenticated */

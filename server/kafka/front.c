@@ -5,6 +5,7 @@
 #include "server/kafka/connection.h"
 #include "server/kafka/scram_cache.h"
 #include "server/native/connection.h"
+#include "server/tiering/store/lane_store.h"
 
 enum {
     STOP_GRACE_MS = 2000,
@@ -193,7 +194,9 @@ void kafka_front_tick(struct kafka_front *f)
             kafka_connection_close(c);
         } else if (c->dismissed_ms != 0 && now - c->dismissed_ms >= DISMISSAL_GRACE_MS) {
             c->dismissed_ms = 0;
-            kafka_connection_log(c, "the node is stalled, and has named other brokers");
+            kafka_connection_log(c, lane_store_is_handed_over(f->lane)
+                                        ? HANDOVER_FINISHED
+                                        : "the node is stalled, and has named other brokers");
             kafka_connection_drain(c);
         } else if (c->memory_waiter.delayed) {
             kafka_connection_wake(c); /* a small request may fit before its turn */

@@ -7,7 +7,7 @@ int shard_freeze_error(const struct shard *s, const char **err)
 {
     bool is_final = handover_phase_of(shard_handover(s)) == HANDOVER_COMMITTED;
     *err = is_final ? HANDOVER_FINISHED : HANDOVER_RUNNING;
-    return is_final ? SLUICE_E_REFUSED : SLUICE_E_BUSY;
+    return SLUICE_E_BUSY;
 }
 
 void shard_freeze_refuse(const struct shard *s, struct request *r)

@@ -22,7 +22,8 @@ static inline bool shard_is_frozen(const struct shard *s)
     return handover_freezes(shard_handover(s));
 }
 
-/* Returns the error for a write to a frozen shard, and sets *err. */
+/* Returns the error for a write to a frozen shard, and sets *err. It is retriable even after the
+ * handover, because the client's address may soon lead to the new cluster. */
 int shard_freeze_error(const struct shard *s, const char **err);
 /* Replies with that error. */
 void shard_freeze_refuse(const struct shard *s, struct request *r);

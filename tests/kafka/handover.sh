@@ -70,7 +70,7 @@ hand_over() { # FROM TO
     must "the load continues" until_ok 30 has_load "$2"
     use_site "$1"
     check "the handover cannot be canceled" guide 1 cancel
-    check "the old site refuses puts" exits 1 sluice put orders <(echo late)
+    check "the old site refuses puts" exits 1 sluice put orders --timeout 2 <(echo late)
     check "with the reason" says 'was handed over'
     check "and a metric" grep -q '^sluice_handover_phase.* 3$' \
         <(curl -s "${ADMIN_ENDPOINTS%%,*}/metrics")

@@ -6,6 +6,8 @@
 
 #include "proto/base.h"
 #include "server/aws/endpoint/call.h"
+#include "server/http/http_close.h"
+#include "server/tiering/store/lane_store.h"
 
 enum { MESSAGE_MAX = 1024 };
 
@@ -213,6 +215,9 @@ void call_fail_text(struct call *c, enum aws_error e, const char *message)
         return;
     }
     c->k->metrics.errors[e]++;
+    if (aws_error_status(e) >= 500 && c->http != NULL && lane_store_is_handed_over(c->k->lane)) {
+        http_close_after(c->http); /* the retry's new connection may lead to the new cluster */
+    }
     if (c->fail != NULL) {
         c->fail(c, e, message);
     } else {

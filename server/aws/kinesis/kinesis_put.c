@@ -16,6 +16,7 @@
 #include "server/lane/traffic.h"
 #include "server/state/map/map_migration.h"
 #include "server/state/accounts/stream_quota.h"
+#include "server/tiering/store/lane_store.h"
 #include "server/tiering/store/store_role.h"
 
 enum {
@@ -332,6 +333,25 @@ static bool loses_response(const struct put_call *p)
            !is_sdk_retry(p->call) && fault_hit_once(FAULT_LOSE_RESPONSE);
 }
 
+/* Returns true if a handover has kept all of the call's records from being stored. */
+static bool is_refused_by_handover(const struct put_call *p)
+{
+    bool refused = handover_freezes(lane_store_handover(p->call->k->lane));
+    for (uint32_t i = 0; refused && i < p->n; i++) {
+        refused = p->slots[i].code == SLUICE_E_BUSY && !p->slots[i].unknown;
+    }
+    return refused;
+}
+
+/* SDKs retry a failed call, but not the failed records of a successful one. */
+static void fail_for_handover(struct put_call *p)
+{
+    struct call *c = p->call;
+    bool is_kinesis = c->op_number == AWS_OP_PutRecord || c->op_number == AWS_OP_PutRecords;
+    call_fail_text(c, is_kinesis ? AWS_E_ServiceUnavailable : AWS_E_ServiceUnavailableException,
+                   lane_store_is_handed_over(c->k->lane) ? HANDOVER_FINISHED : HANDOVER_RUNNING);
+}
+
 /* Everything is completed. */
 static void put_end(struct put_call *p)
 {
@@ -349,6 +369,8 @@ static void put_end(struct put_call *p)
     if (faults_enabled() && !c->gone && loses_response(p)) {
         http_connection_abort(c->http);
         call_streamed(c);
+    } else if (!c->gone && is_refused_by_handover(p)) {
+        fail_for_handover(p);
     } else if (!c->gone) {
         p->answer(p);
     }

@@ -9,6 +9,7 @@
 #include "server/kafka/groups/requests.h"
 #include "server/kafka/groups/summary.h"
 #include "server/shard/transaction_steps.h"
+#include "server/tiering/store/lane_store.h"
 
 enum {
     RETRY_MS = 50,
@@ -91,7 +92,8 @@ static void on_created(void *arg, uint8_t kind, const void *message, size_t len)
     int code = e != NULL ? (int)e->code : 0;
     x->creation = NULL;
     x->created = code == 0 || code == SLUICE_E_EXISTS;
-    if (x->created || sluice_error_retry(code) != SLUICE_RETRY_NEVER) {
+    if (x->created || sluice_error_retry(code) != SLUICE_RETRY_NEVER ||
+        lane_store_is_handed_over(x->caller.lane)) {
         retry_or_fail(x, SLUICE_E_NOT_READY);
     } else {
         struct lane *l = x->caller.lane;

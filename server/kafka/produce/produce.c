@@ -1,5 +1,6 @@
 /* Produce. A connection's requests resolve their topics one at a time, so that none overtakes
  * another that waits for the controller. Then they run concurrently. */
+#include "server/kafka/brokers.h"
 #include "server/kafka/handlers.h"
 #include "server/kafka/produce/writer.h"
 #include "server/kafka/topic_lookup.h"
@@ -252,5 +253,6 @@ void kafka_handle_produce(struct kafka_call *call)
         .call = call, .arrived_ms = env_now_ms(call->lane->env), .pending = 1};
     call->state = p;
     STAILQ_INSERT_TAIL(&q->requests, p, queue);
+    kafka_dismiss_if_handed_over(call);
     resolve_requests(q);
 }

@@ -68,9 +68,14 @@ static uint32_t count_restoring(const struct controller *c)
     uint32_t n = 0;
     for (unsigned i = 0; i < c->map->n_streams; i++) {
         const struct map_stream *s = cluster_map_at(c->map, i);
+        uint32_t unopened = 0;
         for (unsigned k = 0; k < s->n_shards; k++) {
-            n += s->shards[k].origin.restored && !has_opened(c, s, &s->shards[k]);
+            unopened += s->shards[k].origin.restored && !has_opened(c, s, &s->shards[k]);
         }
+        /* Until the stream is active, AWS clients would get an error that they do not retry. */
+        bool is_inactive =
+            s->status == STREAM_CREATING && s->n_shards > 0 && s->shards[0].origin.restored;
+        n += (uint32_t)max_u64(unopened, is_inactive);
     }
     return n;
 }

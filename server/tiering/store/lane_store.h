@@ -36,6 +36,11 @@ static inline uint32_t lane_store_handover(const struct lane *l)
     return l->store != NULL ? l->store->handover : 0;
 }
 
+static inline bool lane_store_is_handed_over(const struct lane *l)
+{
+    return handover_phase_of(lane_store_handover(l)) == HANDOVER_COMMITTED;
+}
+
 /* Follows the lane's current map and keys. Cheap if neither concerns the store. */
 void lane_store_update(struct lane *l);
 /* Frees `l->store`. All requests must have been cancelled. */
