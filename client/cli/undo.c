@@ -6,12 +6,13 @@
 #include <unistd.h>
 
 #include "client/cli/account.h"
+#include "client/cli/request_busy.h"
 #include "proto/utf8.h"
 #include "proto/util/calendar.h"
 
 #define SHELL_SAFE "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789_.-/:"
 
-enum { DESCRIBE_TIMEOUT_MS = 3000, ANSWER_SIZE = 16 };
+enum { DESCRIBE_TIMEOUT_MS = 3000, BUSY_PAUSE_MS = 200, ANSWER_SIZE = 16 };
 enum { BEHIND_MS = 120000 }; /* a single incomplete round is normal */
 
 /* ---- asking ---- */
@@ -108,9 +109,12 @@ static bool inspect_backup(struct cli *c, struct cli_undo *u)
     return obstacle != NULL;
 }
 
-static Sluice__StoreChange make_point_request(const char *reason)
+/* While the round is running, the cluster replies BUSY, and recognizes the repetition by `id`. */
+static Sluice__StoreChange make_point_request(struct cli *c, const char *reason, uint8_t id[16])
 {
     Sluice__StoreChange m = SLUICE__STORE_CHANGE__INIT;
+    env_random(c->env, id, 16);
+    m.request_id = (ProtobufCBinaryData){16, id};
     m.change = SLUICE__STORE_CHANGE__CHANGE__POINT;
     m.reason = (char *)(uintptr_t)reason;
     return m;
@@ -119,13 +123,18 @@ static Sluice__StoreChange make_point_request(const char *reason)
 /* Returns false if the backup has failed. A user without the permission merely gets no time. */
 static bool take_point(struct cli *c, struct cli_undo *u)
 {
-    Sluice__StoreChange m = make_point_request(c->command->verb);
+    uint8_t id[16];
+    Sluice__StoreChange m = make_point_request(c, c->command->verb, id);
     m.stream = (char *)(uintptr_t)(u->stream != NULL ? u->stream : "");
     Sluice__StoreReply *r;
     char message[SLUICE_MESSAGE_MAX];
-    const struct sluice_call_options o = {.no_busy_wait =
-                                              true}; /* each attempt needs a new round */
+    const struct sluice_call_options o = {.no_busy_wait = true};
     int code = cli_ask(c, FRAME_STORE_CHANGE, &m.base, &o, &r, message, sizeof message);
+    while (code == SLUICE_E_BUSY) {
+        fputs("waiting for a restore point\n", stderr);
+        cli_sleep(c, BUSY_PAUSE_MS);
+        code = cli_ask(c, FRAME_STORE_CHANGE, &m.base, &o, &r, message, sizeof message);
+    }
     if (code == 0) {
         bool complete = r->point != NULL && r->point->complete;
         u->point_ms = r->point != NULL ? r->point->time_ms : 0;
@@ -217,9 +226,14 @@ void cli_undo_print(const struct cli *c, const struct cli_undo *u)
 
 static int run_point(struct cli *c)
 {
-    const Sluice__StoreChange m = make_point_request("");
+    if (!cli_open(c)) {
+        return CLI_FAILED;
+    }
+    uint8_t id[16];
+    const Sluice__StoreChange m = make_point_request(c, "", id);
+    const struct sluice_call_options o = {0};
     Sluice__StoreReply *r;
-    int status = cli_request(c, FRAME_STORE_CHANGE, &m.base, NULL, &r);
+    int status = cli_request_while_busy(c, FRAME_STORE_CHANGE, &m.base, &o, &r);
     if (status != CLI_DONE) {
         return status;
     }

@@ -174,6 +174,7 @@ static void stop_leading(struct controller *c)
 void controller_store_tick(struct controller *c)
 {
     struct store_control *s = c->store;
+    store_captures_tick(c);
     const Sluice__StoreConfig *m = store_control_config(c);
     const uint64_t now = controller_now(c);
     const uint64_t since_ms = controller_ready(c) ? c->leading_since_ms : 0;

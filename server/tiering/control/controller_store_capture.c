@@ -1,5 +1,8 @@
 /* controller_store_capture.c: both ends of STORE_CAPTURE, by which the leader has a node write its
- * tails. */
+ * tails.
+ *
+ * That takes as long as the link to the store requires. The node ends a capture that makes no
+ * progress, so the leader only checks that the node's lanes and its connection still work. */
 #include "server/tiering/control/store_control_impl.h"
 
 #include <stdlib.h>
@@ -7,13 +10,20 @@
 #include "proto/unpack.h"
 #include "server/tiering/store/capture_entries.h"
 
-enum { CAPTURE_TIMEOUT_MS = 2 * OBJECT_TIMEOUT_MS, CUT_TIMEOUT_MS = 2 * CUT_PAUSE_MAX_MS };
+enum {
+    CAPTURE_TIMEOUT_MS = 24 * 3600 * 1000,
+    CUT_TIMEOUT_MS = 2 * CUT_PAUSE_MAX_MS,
+    CHECK_MS = OBJECT_TIMEOUT_MS /* between checks of a node, and for its reply */
+};
 
 struct capture_call {
     struct controller *c;
     /* On the leader. */
     uint64_t attempt;
     uint32_t node;
+    LIST_ENTRY(capture_call) link; /* in store_control.captures, unless it is this node */
+    uint64_t check_ms;
+    bool has_failed_check;
     /* On another node. */
     uint64_t correlation;
     control_reply reply;
@@ -35,6 +45,7 @@ static void on_peer_result(void *arg, int code, uint8_t kind, const void *messag
 {
     struct capture_call *call = arg;
     struct backup_table captured = {0};
+    LIST_REMOVE(call, link);
     Sluice__StoreCaptureReply *m =
         code == SLUICE_E_OK && kind == FRAME_STORE_CAPTURE_REPLY
             ? sluice__store_capture_reply__unpack(unpack_memory(), len, message)
@@ -75,7 +86,52 @@ bool store_capture_ask(struct controller *c, uint32_t node, const struct capture
         free(call);
         return false;
     }
+    call->check_ms = controller_now(c) + CHECK_MS;
+    LIST_INSERT_HEAD(&c->store->captures, call, link);
     return true;
+}
+
+struct capture_check {
+    struct controller *c;
+    uint32_t node;
+};
+
+static void on_checked(void *arg, int code, uint8_t kind, const void *message, size_t len)
+{
+    struct capture_check *check = arg;
+    (void)kind;
+    (void)message;
+    (void)len;
+    if (code != SLUICE_E_OK) {
+        struct capture_call *call;
+        LIST_FOREACH(call, &check->c->store->captures, link)
+        {
+            call->has_failed_check |= call->node == check->node;
+        }
+    }
+    free(check);
+}
+
+void store_captures_tick(struct controller *c)
+{
+    const Sluice__StoreProbe status = SLUICE__STORE_PROBE__INIT; /* every lane has a part in it */
+    struct capture_call *call;
+    LIST_FOREACH(call, &c->store->captures, link)
+    {
+        if (call->has_failed_check) {
+            controller_peer_lost(c, call->node); /* ends the request, and changes the list */
+            return;
+        }
+        if (controller_now(c) >= call->check_ms) {
+            struct capture_check *check = xmalloc(sizeof *check);
+            *check = (struct capture_check){.c = c, .node = call->node};
+            call->check_ms = controller_now(c) + CHECK_MS;
+            if (controller_ask(c, call->node, FRAME_STORE_PROBE, &status, CHECK_MS, on_checked,
+                               check) != SLUICE_E_OK) {
+                free(check);
+            }
+        }
+    }
 }
 
 /* ---- other nodes ---- */

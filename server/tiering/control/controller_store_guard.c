@@ -31,6 +31,8 @@ struct guard_waiter {
     bool whole; /* otherwise only `stream_id` is needed */
     uint8_t stream_id[16];
     uint64_t since_ms; /* by store_round_time() */
+    bool resumable;    /* its next attempt can be recognized by `key` */
+    uint8_t key[16];   /* as in struct deferred_change */
 };
 
 /* ---- what the backup has ---- */
@@ -117,12 +119,12 @@ void store_guard_round_committed(struct controller *c)
 
 /* ---- deferred changes ---- */
 
-/* Returns the stream's entry, or else the one that expires first. */
-static struct deferred_change *find_deferred(struct store_guard *g, const uint8_t stream_id[16])
+/* Returns the key's entry, or else the one that expires first. */
+static struct deferred_change *find_deferred(struct store_guard *g, const uint8_t key[16])
 {
     struct deferred_change *oldest = g->deferred;
     for (struct deferred_change *d = g->deferred; d < g->deferred + DEFERRED_CHANGES_MAX; d++) {
-        if (memcmp(d->stream_id, stream_id, sizeof d->stream_id) == 0) {
+        if (memcmp(d->key, key, sizeof d->key) == 0) {
             return d;
         }
         oldest = d->until_ms < oldest->until_ms ? d : oldest;
@@ -132,19 +134,17 @@ static struct deferred_change *find_deferred(struct store_guard *g, const uint8_
 
 static void defer_change(struct controller *c, const struct guard_waiter *w)
 {
-    struct deferred_change *d = find_deferred(c->store->guard, w->stream_id);
+    struct deferred_change *d = find_deferred(c->store->guard, w->key);
     *d = (struct deferred_change){.since_ms = w->since_ms,
                                   .until_ms = controller_now(c) + DEFERRAL_MS};
-    memcpy(d->stream_id, w->stream_id, sizeof d->stream_id);
+    memcpy(d->key, w->key, sizeof d->key);
 }
 
-/* Returns the time from which a round serves the change. */
-static uint64_t resume_change(struct controller *c, const struct map_stream *stream)
+/* Returns the time from which a round serves the call. */
+static uint64_t resume_change(struct controller *c, const uint8_t key[16])
 {
-    static const uint8_t whole[16];
-    const uint8_t *id = stream != NULL ? stream->id : whole;
-    struct deferred_change *d = find_deferred(c->store->guard, id);
-    if (memcmp(d->stream_id, id, sizeof whole) != 0 || controller_now(c) >= d->until_ms) {
+    struct deferred_change *d = find_deferred(c->store->guard, key);
+    if (memcmp(d->key, key, sizeof d->key) != 0 || controller_now(c) >= d->until_ms) {
         return store_round_time(c);
     }
     d->until_ms = 0;
@@ -153,8 +153,9 @@ static uint64_t resume_change(struct controller *c, const struct map_stream *str
 
 /* ---- waiting calls ---- */
 
-static void add_waiter(struct call *call, const struct map_stream *stream, uint64_t since_ms,
-                       enum backup_reason reason)
+/* `key` is as in struct deferred_change. With NULL, the call needs a round from since_ms on. */
+static void add_waiter(struct call *call, const struct map_stream *stream, const uint8_t *key,
+                       uint64_t since_ms, enum backup_reason reason)
 {
     struct controller *c = call->c;
     struct store_guard *g = c->store->guard;
@@ -166,7 +167,11 @@ static void add_waiter(struct call *call, const struct map_stream *stream, uint6
     *w = (struct guard_waiter){.call = call,
                                .demand = {.reason = reason, .began_ms = controller_now(c)},
                                .whole = stream == NULL,
-                               .since_ms = since_ms};
+                               .since_ms = key != NULL ? resume_change(c, key) : since_ms,
+                               .resumable = key != NULL};
+    if (key != NULL) {
+        memcpy(w->key, key, sizeof w->key);
+    }
     w->demand.budget = reason == BACKUP_BEFORE_TRIM ? GUARD_BUDGET_TRIMS : GUARD_BUDGET_CHANGES;
     if (stream != NULL) {
         memcpy(w->stream_id, stream->id, sizeof w->stream_id);
@@ -222,9 +227,10 @@ static void end_wait(struct controller *c, struct guard_waiter *w, bool served, 
                                             : "the round did not finish in time";
     bool incomplete = w->whole && g->last.time_ms >= w->since_ms;
     bool is_change = w->call->kind != FRAME_STORE_CHANGE;
-    bool defers = !served && outage == NULL &&
-                  (is_change ? !incomplete : !w->whole && w->demand.reason == BACKUP_BEFORE_TRIM);
-    if (defers && is_change) {
+    bool is_trim = !is_change && !w->whole && w->demand.reason == BACKUP_BEFORE_TRIM;
+    bool is_running = w->resumable && g->last.time_ms < w->since_ms;
+    bool defers = !served && outage == NULL && (is_change ? !incomplete : is_trim || is_running);
+    if (defers && w->resumable) {
         defer_change(c, w);
     }
     struct call *call = remove_waiter(g, w);
@@ -232,7 +238,8 @@ static void end_wait(struct controller *c, struct guard_waiter *w, bool served, 
         return;
     }
     if (defers) {
-        call_error(call, call_set_reason(call, SLUICE_REASON_POINT_LATE), POINT_IS_LATE);
+        call_error(call, call_set_reason(call, SLUICE_REASON_POINT_LATE),
+                   is_change || is_trim ? POINT_IS_LATE : POINT_IS_RUNNING);
     } else if (is_change) {
         if (!served) {
             char quoted[ERR_MAX];
@@ -279,12 +286,13 @@ void store_guard_tick(struct controller *c)
 
 static bool hold_call(struct call *call, const struct map_stream *stream, enum backup_reason reason)
 {
+    static const uint8_t whole[16];
     struct controller *c = call->c;
     if (c->store->guard->passing == call || c->map->level < FEATURE_LEVEL_POINTS ||
         !store_guard_protects(c, stream) || c->store->config.m->paused) {
         return false;
     }
-    add_waiter(call, stream, resume_change(c, stream), reason);
+    add_waiter(call, stream, stream != NULL ? stream->id : whole, 0, reason);
     return true;
 }
 
@@ -344,7 +352,10 @@ static void lead_point(struct call *call, const Sluice__StoreChange *m)
         refuse_point(call, config->paused ? "the store is paused"
                                           : "this cluster does not own the store");
     } else {
-        add_waiter(call, s, is_dated ? m->at_ms : store_round_time(c), parse_reason(m->reason));
+        const enum backup_reason reason = parse_reason(m->reason);
+        bool resumes = !is_dated && reason != BACKUP_BEFORE_TRIM && m->request_id.len == 16;
+        add_waiter(call, s, resumes ? m->request_id.data : NULL,
+                   is_dated ? m->at_ms : store_round_time(c), reason);
     }
 }
 

@@ -112,6 +112,7 @@ struct store_control {
     struct store_restore *restore;         /* the restore that is reading a backup, or NULL */
     struct stream_restore *stream_restore; /* the same for a single stream */
     LIST_HEAD(, store_peer_probe) probes;  /* that this node runs for the leader */
+    LIST_HEAD(, capture_call) captures;    /* that other nodes run for this one */
     /* The shards whose records were omitted by the last restore that this node proposed. */
     struct backup_table omitted;
     uint8_t omitted_request_id[16];
@@ -157,6 +158,10 @@ void store_change_reply_waiting(struct controller *c, bool force);
 /* ---- controller_store_setup.c: tests of the store before a SET or TAKE_OVER ---- */
 /* Tests the store of `next`, and then commits it or fails the call. */
 void store_setup_start(struct call *call, const Sluice__StoreConfig *next, bool take_over);
+/* Has every live node test the store, and commits nothing. No other setup may be running. `tested`
+ * is called later, unless the setup is cancelled. */
+typedef void (*store_tested)(struct controller *c, int code, const char *error);
+void store_setup_test(struct controller *c, const Sluice__StoreConfig *config, store_tested tested);
 void store_setup_tick(struct controller *c);
 /* Ends the setup, if there is one, so that its call goes to the next leader. */
 void store_setup_cancel(struct controller *c);
@@ -223,6 +228,8 @@ void store_states_delete_old(struct controller *c);
 /* Returns true if store_round_add_captured() will be called later. */
 bool store_capture_ask(struct controller *c, uint32_t node, const struct capture_request *r,
                        uint64_t attempt);
+/* Ends the requests to nodes that no longer work. Also after this node has ceased to lead. */
+void store_captures_tick(struct controller *c);
 
 /* ---- controller_store_cut.c: on the leader ---- */
 /* Sets the step that follows the capture of the applications, or a step of the cut. */

@@ -31,11 +31,13 @@ struct replaced_stream {
     uint64_t held_until_ms;    /* its name is kept for the restore */
 };
 
-/* A change that was refused because its round was late. That round serves its next attempt. */
+/* A call that was refused because its round was late. That round serves its next attempt. */
 struct deferred_change {
-    uint8_t stream_id[16]; /* zero: it needs every stream */
-    uint64_t since_ms;     /* by store_round_time() */
-    uint64_t until_ms;     /* monotonic */
+    /* For a change, the id of its stream, or zero if it needs every stream. For a requested point,
+     * the id of the request, because another request needs a later round. */
+    uint8_t key[16];
+    uint64_t since_ms; /* by store_round_time() */
+    uint64_t until_ms; /* monotonic */
 };
 
 enum { REPLACED_STREAMS_MAX = 16, DEFERRED_CHANGES_MAX = 64 };

@@ -20,6 +20,7 @@ enum {
     STEPS_PER_TURN = 4,
     HELD_EXTENTS = 3, /* a piece, and a tail that was almost full before the previous piece */
     MEMORY_RETRY_MS = 10,
+    STALL_MS = 2 * OBJECT_TIMEOUT_MS,
     NONCE_IDLE_ROUNDS = 3
 };
 
@@ -45,6 +46,7 @@ struct tail_capture {
     unsigned level; /* the cluster's feature level when it began */
     char error[ERR_MAX];
     struct env_timer turn;
+    struct env_timer stall; /* stopped during uploads, whose progress the store checks */
     /* The tail that is being assembled. */
     struct out_buffer tail;
     uint64_t reserved; /* of the node's memory for transfers */
@@ -109,6 +111,7 @@ static void finish(struct tail_capture *x, bool stored)
     x->aborted = true;
     x->lane->tier->capture = NULL;
     env_timer_close(&x->turn);
+    env_timer_close(&x->stall);
     store_upload_cancel(&x->upload);
     x->done(x->arg, &table, x->uncut, x->error);
     free_when_idle(x);
@@ -120,6 +123,13 @@ void tail_capture_abort(struct lane *l)
         err_set(l->tier->capture->error, "the node is stopping");
         finish(l->tier->capture, false);
     }
+}
+
+static void on_stalled(struct env_timer *t)
+{
+    struct tail_capture *x = container_of(t, struct tail_capture, stall);
+    err_set(x->error, "its capture has made no progress for two minutes");
+    finish(x, false);
 }
 
 static void end_shard(struct tail_capture *x)
@@ -191,6 +201,7 @@ static void upload_tail(struct tail_capture *x)
     char name[OBJECT_NAME_MAX];
     struct tail_place place = place_at_end(x);
     tail_name_format(&place, name);
+    env_timer_stop(&x->stall);
     store_upload_start(&x->upload, name, x->tail.data, x->tail.len);
     x->tail = (struct out_buffer){0};
     x->nonce++;
@@ -349,6 +360,7 @@ static bool step(struct tail_capture *x)
 static void on_turn(struct env_timer *t)
 {
     struct tail_capture *x = container_of(t, struct tail_capture, turn);
+    env_timer_start_ms(&x->stall, STALL_MS);
     for (unsigned i = 0; i < STEPS_PER_TURN; i++) {
         if (!step(x)) {
             return;
@@ -441,11 +453,14 @@ void tail_capture_start(struct lane *l, const struct capture_request *r, capture
 {
     const char *err = tail_capture_check_lane(l, r);
     struct tail_capture *x = xcalloc(1, sizeof *x);
-    if (err != NULL || env_timer_init(l->env, &x->turn, on_turn) != 0) {
+    if (err != NULL || env_timer_init(l->env, &x->turn, on_turn) != 0 ||
+        env_timer_init(l->env, &x->stall, on_stalled) != 0) {
+        env_timer_close(&x->turn);
         free(x);
         done(arg, &(struct backup_table){0}, false, err != NULL ? err : "out of memory");
         return;
     }
+    env_timer_start_ms(&x->stall, STALL_MS);
     tier_sweep_set_floors(l, r->floors, r->floors_len);
     lane_tier(l)->capture = x;
     x->lane = l;

@@ -11,6 +11,8 @@
 #define POINT_IS_LATE \
     "the backup does not have the records yet: try again, or run 'sluice store pause' to remove " \
     "them regardless"
+/* Any other request for a point gets this while the store works, and is then repeated. */
+#define POINT_IS_RUNNING "the backup does not have the records yet: its round is still running"
 
 /* The longest wait for a point. It leaves two seconds of the fronts' and the calls' timeouts. */
 enum { POINT_WAIT_MS = 8000 };

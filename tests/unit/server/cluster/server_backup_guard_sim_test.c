@@ -472,6 +472,65 @@ STORY(a_requested_point_has_everything_before_it)
     check_newest_backup_is_untouched(w);
 }
 
+/* Returns the reply, which is NULL while the round is running. */
+static const Sluice__StoreReply *request_point(struct world *w, const char id[16])
+{
+    Sluice__StoreChange m = SLUICE__STORE_CHANGE__INIT;
+    m.change = SLUICE__STORE_CHANGE__CHANGE__POINT;
+    m.request_id = (ProtobufCBinaryData){16, (uint8_t *)(uintptr_t)id};
+    const struct got *g = ask(w, (controller_leader(w) + 1) % 3, FRAME_STORE_CHANGE, &m);
+    const int code = decode(g).code;
+    CHECK(code == 0 || code == SLUICE_E_BUSY);
+    return code == 0 ? sluice__store_reply__unpack(NULL, g->len, g->message) : NULL;
+}
+
+static const Sluice__RestorePoint *await_requested_point(struct world *w, const char id[16])
+{
+    const Sluice__StoreReply *r;
+    for (unsigned i = 0; (r = request_point(w, id)) == NULL; i++) {
+        CHECK(i < 100);
+    }
+    return r->point;
+}
+
+STORY(a_slow_point_serves_its_own_request_but_no_later_one)
+{
+    open_with_backup(w);
+    put_batches(w, 3, 10);
+    set_faults(
+        &(struct object_sim_faults){.prefix = STORE_TAILS, .delay_ns = {5000 * MS, 5000 * MS}});
+    const uint64_t rounds = count_rounds(w);
+    CHECK(request_point(w, "the first caller") == NULL);
+    put_batches(w, 1, 10);
+    const uint64_t put_ms = env_wall_ms(w->env);
+    CHECK(request_point(w, "a second caller.") == NULL);
+    const Sluice__RestorePoint *first = await_requested_point(w, "the first caller");
+    CHECK(first->complete && count_rounds(w) == rounds + 1);
+    CHECK(await_requested_point(w, "a second caller.")->time_ms >= put_ms);
+}
+
+/* Makes a node lead the stream "s" that does not lead the controller. */
+static void separate_leaders(struct world *w)
+{
+    for (unsigned i = 0; await_leader(w, NO_NODE) == controller_leader(w); i++) {
+        CHECK(i < 20);
+        restart(w, leader(w), SIM_CRASH_KILL);
+        run_ms(w, 40000);
+    }
+}
+
+STORY(a_capture_may_take_minutes_while_it_makes_progress)
+{
+    open_with_backup(w);
+    separate_leaders(w);
+    object_sim_set_faults(tier.store, leader(w),
+                          &(struct object_sim_faults){.delay_ns = {20000 * MS, 20000 * MS}});
+    put_batches(w, 24, 10); /* they fill several tails */
+    const uint64_t began_ms = now_ms(w);
+    CHECK(await_requested_point(w, "the first caller")->complete);
+    CHECK(now_ms(w) - began_ms >= 200000);
+}
+
 STORY(below_level_15_only_a_deletion_waits)
 {
     feature_level = FEATURE_LEVEL_POINTS - 1;
@@ -505,6 +564,8 @@ int main(void)
         cmocka_unit_test(an_excluded_stream_waits_for_nothing),
         cmocka_unit_test(another_stream_without_a_leader_delays_no_trim),
         cmocka_unit_test(a_requested_point_has_everything_before_it),
+        cmocka_unit_test(a_slow_point_serves_its_own_request_but_no_later_one),
+        cmocka_unit_test(a_capture_may_take_minutes_while_it_makes_progress),
         cmocka_unit_test(below_level_15_only_a_deletion_waits),
     };
     if (getenv("TEST") != NULL) {
