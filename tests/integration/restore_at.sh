@@ -84,6 +84,7 @@ must "and consumed" until_prints 20 "1,2,7 1,2,7" consumed
 checkpoint=$(poll '"TRIM_HORIZON"' | jq '.Records[2].SequenceNumber')
 check "the stream is replaced" exits 0 restore --stream orders --at "$early" --replace
 check "which counts those records" says "^later records discarded: 2$"
+check "and names the cut" says "^cut: 20[-0-9]+T[0-9:.]+Z; "
 check "and can be undone" says "^To undo this: .* --replace --if-unchanged$"
 check "it has the early record" until_prints 5 1 records
 check "a discarded checkpoint is accepted" exits 0 \

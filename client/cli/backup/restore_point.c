@@ -180,6 +180,8 @@ int restore_point_run(struct cli *c, Sluice__StoreRestore *m, restore_sender *se
     Sluice__StoreRestoreReply *preview = NULL;
     bool deleted = false;
     dry_run.dry_run = true;
+    /* Records are discarded until the cut, so only a question is worth the wait for their count. */
+    dry_run.skip_waits = m->replace && !m->dry_run && !m->if_unchanged && !cli_may_ask(c);
     int status = sender(c, &dry_run, &preview);
     if (status == CLI_DONE && preview->point == NULL) {
         status = cli_error(NEEDS_UPGRADE);
@@ -235,6 +237,11 @@ void restore_point_print_effects(const Sluice__StoreRestoreReply *r)
         printf("later records discarded: %s%" PRIu64 "\n", r->undo_ms == 0 ? "at least " : "",
                r->discarded_records);
     }
+    if (r->cut_ms != 0) {
+        char time[CALENDAR_TEXT_MAX];
+        printf("cut: %s; the records that were written after it are kept\n",
+               calendar_format_iso_ms(time, r->cut_ms));
+    }
     if (r->earlier_access) {
         puts("permissions: the policy, tags and consumers are those of the restore point, because "
              "the backup no longer has the stream's last ones. Review them");
@@ -289,6 +296,8 @@ void restore_point_add_json(const Sluice__StoreRestoreReply *r, json_t *to)
                         r->in_place ? json_integer((json_int_t)r->discarded_records) : json_null());
     json_object_set_new(to, "undo_ms",
                         r->undo_ms != 0 ? json_integer((json_int_t)r->undo_ms) : json_null());
+    json_object_set_new(to, "cut_ms",
+                        r->cut_ms != 0 ? json_integer((json_int_t)r->cut_ms) : json_null());
     json_object_set_new(to, "handed_over", json_boolean(r->handed_over));
     json_object_set_new(to, "offsets_jump", json_boolean(r->offsets_jump));
     json_object_set_new(to, "earlier_access", json_boolean(r->earlier_access));

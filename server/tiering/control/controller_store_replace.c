@@ -116,8 +116,13 @@ int stream_replacement_advance(struct stream_replacement *r, struct call *call,
     }
     int code = check_backup(r, c, live, err);
     if (code == SLUICE_E_OK && r->least_limit == 0) {
-        /* This round lets most refusals come before any shard has been rolled. */
-        code = await_round(r, c, live, err);
+        /* The rolls are the cut, so they come first. With --if-unchanged, no record is at stake,
+         * and a round lets most refusals come before any shard has been rolled. */
+        if (m->if_unchanged || (m->dry_run && !m->skip_waits)) {
+            code = await_round(r, c, live, err);
+        } else if (!m->dry_run && !has_leaders(c, live)) {
+            code = SLUICE_E_NOT_READY;
+        }
         if (m->dry_run) {
             return code;
         }
@@ -127,5 +132,8 @@ int stream_replacement_advance(struct stream_replacement *r, struct call *call,
     code = code != SLUICE_E_OK ? code : await_round(r, c, live, err);
     r->limit = code == SLUICE_E_OK ? live->replacing_below : 0;
     r->undo_ms = c->store->guard->last.time_ms;
+    for (unsigned i = map_stream_count_shards_below(live, r->limit); i-- > 0;) {
+        r->cut_ms = max_u64(r->cut_ms, live->shards[i].ended_ms);
+    }
     return code;
 }

@@ -229,8 +229,17 @@ static int check_replacement(struct stream_restore *x, const struct map_stream *
                         "the restore point is about to leave the recovery window: lengthen that "
                         "first, with 'sluice store set --recovery-window'");
     }
+    return SLUICE_E_OK;
+}
+
+/* Checks the objects of the point that is to replace the live stream. */
+static int verify_point(struct stream_restore *x, const struct map_stream *s, char err[ERR_MAX])
+{
+    if (x->m->at_ms == 0) {
+        return SLUICE_E_OK;
+    }
     if (x->check == NULL) {
-        x->check = stream_check_start(c, x->read.reader.point.time_ms, s->id);
+        x->check = stream_check_start(x->c, x->read.reader.point.time_ms, s->id);
     }
     return stream_check_poll(x->check, err);
 }
@@ -328,7 +337,8 @@ static int prepare_replacement(struct stream_restore *x, const struct stream_sou
     const Sluice__StoreRestore *m = x->m;
     struct stream_replacement *r = &x->replacement;
     if (!in_place && m->dry_run) { /* the client may delete the stream instead */
-        return store_names_reserve(x->c, m) ? SLUICE_E_OK : SLUICE_E_NOT_READY;
+        int code = verify_point(x, source->stream, err);
+        return code != SLUICE_E_OK || store_names_reserve(x->c, m) ? code : SLUICE_E_NOT_READY;
     }
     if (!in_place) {
         return err_code(SLUICE_E_EXISTS, err,
@@ -337,10 +347,17 @@ static int prepare_replacement(struct stream_restore *x, const struct stream_sou
     }
     const struct stream_version point = {cluster_map_stream(x->point_map, m->account, m->stream),
                                          source->table};
+    int verified = m->dry_run && m->skip_waits ? SLUICE_E_OK : verify_point(x, point.stream, err);
+    if (verified != SLUICE_E_OK && verified != SLUICE_E_NOT_READY) {
+        return verified;
+    }
+    /* The cut does not wait for the verification, but the last step does. */
     int code = stream_replacement_advance(r, x->call, m, point, err);
+    code = code != SLUICE_E_OK ? code : verified;
     x->read.details.in_place = true;
     x->read.details.discarded_records = r->discarded;
     x->read.details.undo_ms = r->undo_ms;
+    x->read.details.cut_ms = r->cut_ms;
     if (code == SLUICE_E_OK && !m->dry_run && !x->was_ready) {
         /* A call outlives its client, and an interrupted command must not replace anything. */
         x->was_ready = true;

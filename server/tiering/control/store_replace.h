@@ -12,6 +12,7 @@ struct stream_replacement {
     uint32_t limit;     /* the shards below this number have ended, and the backup has them */
     uint64_t discarded; /* their records after the point */
     uint64_t undo_ms;   /* the restore point that has those records */
+    uint64_t cut_ms;    /* when the last of those shards ended */
 
     /* The rest is private. */
     uint32_t least_limit; /* 0: the rolls have not been requested */

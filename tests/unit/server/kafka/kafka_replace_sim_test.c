@@ -203,6 +203,27 @@ STORY(an_undo_refuses_to_discard_records)
     CHECK(leading_shard(w)->state.settings.retention_hours == RETENTION_HOURS);
 }
 
+STORY(the_cut_waits_for_neither_the_verification_nor_the_backup)
+{
+    struct kafka_client *c = open_backed_up(w);
+    write_to(c, 0, numbered(0, 10));
+    Sluice__StoreRestore m = replace_request(await_point(w)), preview = replace_request(m.at_ms);
+    write_to(c, 0, numbered(DISCARDED, 5));
+    set_faults(
+        &(struct object_sim_faults){.prefix = STORE_TAILS, .delay_ns = {500 * MS, 500 * MS}});
+    preview.dry_run = preview.skip_waits = true;
+    const uint64_t began_ms = env_wall_ms(w->env);
+    CHECK(decode(ask(w, 1, FRAME_STORE_RESTORE, &preview)).code == 0);
+    client_send(dial(w, 1), FRAME_STORE_RESTORE, &m, NULL, 0);
+    run_ms(w, 700);
+    const uint64_t kept_ms = env_wall_ms(w->env);
+    CHECK(kept_ms - began_ms < 1000);
+    write_to(c, 0, numbered(10, 1));
+    const Sluice__StoreRestoreReply *r = run_restore(w, &m);
+    CHECK(r->discarded_records == 5 && r->cut_ms > began_ms && r->cut_ms <= kept_ms);
+    CHECK(reads(c, 0, 0, 11));
+}
+
 STORY(an_interrupted_command_replaces_nothing)
 {
     struct kafka_client *c = open_backed_up(w);
@@ -453,6 +474,7 @@ int main(void)
         cmocka_unit_test(expired_shards_are_linked_to_their_descendants),
         cmocka_unit_test(a_point_of_an_abandoned_history_needs_a_deletion_and_a_jump),
         cmocka_unit_test(an_undo_refuses_to_discard_records),
+        cmocka_unit_test(the_cut_waits_for_neither_the_verification_nor_the_backup),
         cmocka_unit_test(an_interrupted_command_replaces_nothing),
         cmocka_unit_test(another_request_does_not_restart_a_replacement),
         cmocka_unit_test(a_retention_that_was_raised_since_the_point_stays),
