@@ -53,6 +53,13 @@ status "a mapping" 0 "$sluice" mapping create calls --from orders --function ech
 text=$(printf -- '-- %050000d' 0) # above the size limit of other jobs
 same "a query" sums "$(analytics CreateApplication "{\"ApplicationName\":\"sums\",\"ApplicationCode\":\"$text\"}" | jq -r .ApplicationSummary.ApplicationName)"
 
+echo '{"Version":"2012-10-17","Statement":{"Effect":"Allow","Action":"sluice:RunJobs","Resource":"*"}}' >"$work/run-jobs"
+create_worker() {
+    "$sluice" user create worker && "$sluice" policy set run-jobs "$work/run-jobs" &&
+        "$sluice" policy attach run-jobs --user worker
+}
+status "the workers' user" 0 create_worker
+
 echo 'correct horse battery' >"$work/phrase"
 echo 'incorrect horse battery' >"$work/wrong"
 status "a short passphrase" 1 env SLUICE_SECRET=short "$sluice" cluster backup "$work/kept"
@@ -91,6 +98,8 @@ kill $node && wait $node 2>/dev/null
 mv "$work/data" "$work/old"
 node_start --auth on
 as "$work/data/administrator"
+status "it has its workers' user" 0 create_worker
+status "and one for monitoring" 0 "$sluice" user create prometheus
 status "into an empty cluster" 0 restore "$work/kept" --passphrase-file "$work/phrase"
 status "but once" 1 restore "$work/kept" --passphrase-file "$work/phrase"
 told "why" "not empty"
@@ -102,7 +111,7 @@ same "its connection" '["store","me"]' "$(json connection describe store | jq -c
 same "the function with its code and environment" "[\"$code\",\"open-sesame\"]" "$(json function describe echo | jq -c '[.code_sha256, .environment.TOKEN]')"
 same "the mapping" '["orders","echo"]' "$(json mapping describe calls | jq -c '[.from, .function]')"
 same "the query" "$text" "$(json query describe sums | jq -r .text)"
-same "no trace of the work" '["administrator","streams"]' "$(json policy list | jq -c 'sort')"
+same "no trace of the work" '["administrator","run-jobs","streams"]' "$(json policy list | jq -c 'sort')"
 as "$work/ann"
 status "ann signs in, and puts" 0 "$sluice" put orders - < <(echo fresh)
 same "the record is there" fresh "$("$sluice" get orders 2>"$work/err")"

@@ -9,13 +9,14 @@
 #include <string.h>
 
 #include "proto/backup_key.h"
+#include "proto/empty_cluster.h"
+#include "proto/internal_stream.h"
 #include "proto/util/err.h"
 #include "proto/util/str.h"
 
 enum { MARKER_MAX = 40 };
 
 #define TEXT(s) ((char *)(uintptr_t)(s))
-#define FIRST_USER "admin" /* created by every cluster that requires authentication */
 
 struct restore_context {
     struct cli *c;
@@ -115,16 +116,14 @@ static int print_contents(const struct restore_context *r)
 
 /* ---- the new cluster ---- */
 
-static bool is_user_data(const Sluice__BackupItem *item)
+static bool prevents_restore(const struct restore_step *s)
 {
-    const Sluice__BackupObject *o = item->object;
-    bool first =
-        o != NULL &&
-        ((o->type == SLUICE__BACKUP_OBJECT__TYPE__USER && strcmp(o->name, FIRST_USER) == 0) ||
-         o->type == SLUICE__BACKUP_OBJECT__TYPE__POLICY ||
-         o->type == SLUICE__BACKUP_OBJECT__TYPE__FREED_NAMES);
-    return !first && item->account == NULL && item->config == NULL &&
-           !(item->key != NULL && item->key->own);
+    const Sluice__BackupItem *item = s->item;
+    if (item->stream != NULL) {
+        return internal_stream_application(item->stream->stream->name) == NULL;
+    }
+    return item->object != NULL ? empty_cluster_excludes(item->object->type) != NULL
+                                : item->key != NULL && !item->key->own;
 }
 
 /* Returns true if the cluster has an item of the same name for each one of the backup. */
@@ -161,7 +160,7 @@ static int check_empty(struct restore_context *r)
     for (size_t i = 0; i < r->present.n; i++) {
         const struct restore_step *s = &r->present.steps[i];
         begun = begun || (s->stage == RESTORE_POLICIES && strcmp(s->name, r->marker) == 0);
-        if (first[0] == '\0' && is_user_data(s->item)) {
+        if (first[0] == '\0' && prevents_restore(s)) {
             snprintf(first, sizeof first, "%s %s", s->kind, s->name);
         }
     }
@@ -172,9 +171,8 @@ static int check_empty(struct restore_context *r)
     return begun || first[0] == '\0'
                ? CLI_DONE
                : cli_error("the cluster is not empty: it has %s. A backup can be restored only "
-                           "into a cluster with no streams, keys or connections, and no users "
-                           "except '%s'. Delete these first",
-                           first, FIRST_USER);
+                           "into a cluster without " EMPTY_CLUSTER_LACKS ". Delete these first",
+                           first);
 }
 
 int backup_box_root(struct cli *c, const uint8_t root[CRYPT_KEY], uint8_t box[BACKUP_BOX])
@@ -268,6 +266,9 @@ static void run_step(struct restore_context *r, struct restore_step *s, json_t *
     char err[ERR_MAX] = "";
     int code = restore_plan_allows(&r->plan, &r->present, s, err) ? restore_item(r, s->item, err)
                                                                   : SLUICE_E_REFUSED;
+    if (code == SLUICE_E_EXISTS && restore_plan_has_equivalent_user(&r->present, s)) {
+        code = SLUICE_E_OK;
+    }
     if (code == SLUICE_E_OK) {
         return;
     }

@@ -359,6 +359,17 @@ static bool has_same_policies(const Sluice__UserInfo *a, const Sluice__UserInfo 
     return same;
 }
 
+bool restore_plan_has_equivalent_user(const struct restore_plan *present,
+                                      const struct restore_step *s)
+{
+    const struct restore_step *now =
+        s->stage == RESTORE_USERS ? restore_plan_find(present, s->kind, s->account, s->name) : NULL;
+    return now != NULL && has_same_policies(s->user, now->user) &&
+           s->user->disabled == now->user->disabled &&
+           s->user->name_freed_ms <= now->user->name_freed_ms && /* it limits certificates */
+           s->user->n_keys + s->user->n_passwords == 0;
+}
+
 /* Checks that a job may be restored for its owner. A job runs with the permissions of the user who
  * has the owner's name. The new cluster's first user is never replaced, so it may own jobs only if
  * it has the same policies as in the backup. */

@@ -60,6 +60,10 @@ const struct restore_step *restore_plan_find(const struct restore_plan *p, const
 /* Sets the creation time of consumers from older backups, which did not store it. The time is part
  * of the ARN, so it is taken from a policy that names the consumer, or else is default_ms. */
 void restore_plan_set_consumer_times(struct restore_plan *p, uint64_t default_ms);
+/* Returns true if the step restores a user, and the cluster's namesake can take its place: they
+ * have the same policies, and the backup has no access key or password that would be lost. */
+bool restore_plan_has_equivalent_user(const struct restore_plan *present,
+                                      const struct restore_step *s);
 /* Records that a step was not restored. Call it at most once for each step. */
 void restore_plan_fail(struct restore_plan *p, const struct restore_step *s);
 /* Checks whether a step may run. `present` holds the items already in the cluster. Returns false

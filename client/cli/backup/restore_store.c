@@ -314,6 +314,12 @@ static int finish_restore(struct cli *c, const Sluice__StoreRestore *m,
     if (r->partial_transactions) {
         store_point_warn_of_transactions();
     }
+    if (r->differing_settings[0] != '\0') {
+        utf8_tame(r->differing_settings, strlen(r->differing_settings), "");
+        cli_error("warning: policies depend on settings that differ here. Correct them on all "
+                  "nodes, and restart those: %s",
+                  r->differing_settings);
+    }
     bool copies = m->as_name[0] != '\0';
     int status = m->dry_run ? CLI_DONE
                  : copies   ? restore_await_copy(c, m->as_name)

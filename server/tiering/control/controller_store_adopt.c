@@ -408,7 +408,9 @@ static void log_damage(struct controller *c, const Sluice__StoreDamage *d)
         log_warn(c->o.log, "the restore passes over an object", "object=%s reason=\"%s\"",
                  d->object, d->problem);
     } else {
-        log_warn(c->o.log, "the restore does not keep a stream's content",
+        log_warn(c->o.log,
+                 d->stream[0] != '\0' ? "the restore does not keep a stream's content"
+                                      : "the restore does not keep a user",
                  "stream=%s account=%s reason=\"%s\"", d->stream, d->account, d->problem);
     }
 }
@@ -484,10 +486,10 @@ static void list_damage(struct controller *c, const struct adoption *a, struct d
     }
     struct cluster_map *map = controller_machine_map(a->machine);
     damage_report_add_unfinished(out, map, &a->catalog.table);
-    cluster_map_unref(map);
     if (store_control_config(c) == NULL) { /* otherwise it is a dry run in a cluster in use */
-        damage_report_add_discarded(out, c->map);
+        damage_report_add_discarded(out, c->map, map);
     }
+    cluster_map_unref(map);
 }
 
 void store_adopt_cluster(struct call *call, const struct adoption *a)

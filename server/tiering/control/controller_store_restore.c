@@ -7,6 +7,7 @@
 
 #include <stdlib.h>
 
+#include "proto/empty_cluster.h"
 #include "proto/internal_stream.h"
 #include "proto/unpack.h"
 #include "server/keys/keys.h"
@@ -14,6 +15,7 @@
 #include "server/state/accounts/deleted_principals.h"
 #include "server/state/restore/restore_image.h"
 #include "server/tiering/control/revived_credentials.h"
+#include "server/tiering/control/site_settings.h"
 #include "server/tiering/control/store_guard_impl.h"
 #include "server/tiering/control/store_restore.h"
 #include "server/tiering/control/store_watch.h"
@@ -41,6 +43,7 @@ struct store_restore {
     struct store_upload claim;
     uint32_t silent_owner; /* that was watched */
     bool claimed;
+    bool tests_writes; /* the test of a standby's access to the store has begun */
     bool handed_over; /* this is the first restore of a final point */
     bool uses_own;    /* a dry run reads the cluster's store with the stored credentials */
 };
@@ -82,6 +85,9 @@ static struct call *release_call(struct store_restore *x)
 
 static void free_restore(struct store_restore *x)
 {
+    if (x->tests_writes) {
+        store_setup_cancel(x->c);
+    }
     object_request_cancel(x->request);
     backup_reader_end(&x->reader);
     point_read_end(&x->earlier);
@@ -137,30 +143,21 @@ static void submit_request(struct store_restore *x, struct object_request *r, ob
     object_store_submit(x->objects, r, done, x);
 }
 
-/* Returns what the cluster has, besides streams, that a restore would replace, or NULL. */
-static const char *find_own_data(const struct cluster_map *map, const char *account)
+/* Returns what the cluster has, besides streams, that prevents a restore, or NULL. */
+static const char *find_own_data(const struct cluster_map *map)
 {
     if (store_find_object(map, STORE_CONFIG_NAME) != NULL) {
         return "an object store. If you interrupted a restore here, it has continued: see 'sluice "
                "store describe'";
     }
-    if (access_state_jobs_end(map->jobs) > access_state_position(map->jobs, ACCESS_JOB, "", "")) {
-        return "jobs";
-    }
-    /* The chart, the containers and deploy/cluster create this user in every new cluster. */
-    unsigned workers = access_state_find(map->access, ACCESS_USER, account, "worker") != NULL;
-    if (access_state_position(map->access, ACCESS_POLICY, "", "") > 1 + workers) {
-        return "more than one user besides 'worker'";
-    }
-    if (access_state_position(map->access, ACCESS_ROLE, "", "") <
-        access_state_position(map->access, ACCESS_FREED_NAMES, "", "")) {
-        return "roles";
-    }
-    if (access_state_count(map->access, ACCESS_PROVIDER) > 0) {
-        return "OpenID Connect providers";
-    }
-    if (access_state_count(map->access, ACCESS_KAFKA_ACLS) > 0) {
-        return "Kafka ACLs";
+    const struct access_state *states[] = {map->jobs, map->access};
+    for (size_t i = 0; i < ARRAY_LEN(states); i++) {
+        for (unsigned k = 0; states[i] != NULL && k < states[i]->n; k++) {
+            const char *obstacle = empty_cluster_excludes(states[i]->objects[k].type);
+            if (obstacle != NULL) {
+                return obstacle;
+            }
+        }
     }
     return map->keys->n_keys > 1 ? "keys" : NULL;
 }
@@ -204,7 +201,7 @@ static bool refuse_unless_empty(struct store_restore *x)
     }
     char streams[ERR_MAX], err[ERR_MAX];
     const struct cluster_map *map = controller_fresh_map(x->c);
-    const char *data = find_own_data(map, x->c->settings->account);
+    const char *data = find_own_data(map);
     if (data == NULL && !x->m->dry_run) {
         store_names_await_cluster(x->c);
     }
@@ -349,6 +346,21 @@ static bool refuse_other_account(struct store_restore *x, const struct controlle
     return refused;
 }
 
+/* Only a standby's check fails, because a real restore may be all that is left to do. */
+static bool refuse_other_settings(struct store_restore *x, const struct controller_machine *backup,
+                                  char differences[ERR_MAX])
+{
+    site_settings_compare(x->c, backup, differences);
+    bool refused = x->m->as_standby && differences[0] != '\0';
+    if (refused) {
+        refuse(x, SLUICE_E_INVALID,
+               "policies depend on settings that differ here. Correct them on all nodes of the "
+               "standby, and restart those",
+               differences);
+    }
+    return refused;
+}
+
 static void claim_if_silent(struct store_restore *x, const struct adoption *newest)
 {
     if (x->m->force ||
@@ -387,7 +399,10 @@ static void use_backup(struct store_restore *x)
     if (!x->claimed) {
         x->config.owner = x->reader.newest.name.owner + 1;
     }
-    bool refused = refuse_other_account(x, a.machine);
+    char differences[ERR_MAX] = "";
+    details.differing_settings = differences;
+    bool refused =
+        refuse_other_account(x, a.machine) || refuse_other_settings(x, a.machine, differences);
     if (!refused && (x->claimed || x->m->read_only || x->m->dry_run)) {
         adopt(x, &a);
     } else if (!refused && x->handed_over) {
@@ -398,6 +413,17 @@ static void use_backup(struct store_restore *x)
     controller_machine_free(a.machine);
     backup_catalog_deinit(&a.catalog);
     damage_report_deinit(&damage);
+}
+
+static void finish_reading(struct store_restore *x);
+
+static void on_writes_tested(struct controller *c, int code, const char *error)
+{
+    if (code != SLUICE_E_OK) {
+        refuse(c->store->restore, code, "the standby could not take the store over", error);
+    } else {
+        finish_reading(c->store->restore);
+    }
 }
 
 static void finish_reading(struct store_restore *x)
@@ -412,6 +438,9 @@ static void finish_reading(struct store_restore *x)
         send_header(x);
     } else if (x->earlier.finished && x->earlier.code != SLUICE_E_OK) {
         refuse(x, x->earlier.code, x->earlier.error, "");
+    } else if (x->m->as_standby && x->m->dry_run && !x->m->read_only && !x->tests_writes) {
+        x->tests_writes = true;
+        store_setup_test(x->c, &x->config, on_writes_tested);
     } else {
         use_backup(x);
     }

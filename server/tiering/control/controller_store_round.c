@@ -10,6 +10,7 @@
 #include "proto/unpack.h"
 #include "server/keys/keys.h"
 #include "server/lane/lane.h"
+#include "server/tiering/control/site_settings.h"
 #include "server/tiering/control/store_guard_impl.h"
 #include "server/tiering/control/store_rounds.h"
 #include "server/tiering/store/backup_floors.h"
@@ -237,6 +238,8 @@ static void propose_status(struct controller *c)
                                : next.oldest_point_ms != 0 ? next.oldest_point_ms
                                                            : x->point.time_ms;
     }
+    struct site_settings own;
+    site_settings_record(c, &own, &next);
     if (store_control_propose(c, STORE_BACKUP_NAME, &next, on_committed)) {
         x->phase = ROUND_COMMITTING;
     }

@@ -3,7 +3,7 @@
  * SET: write the marker and check that the prefix is unused (first time only), check the claims,
  * probe the store here, let every other live node probe it, read what one of them wrote, and delete
  * the probes' objects. A move then has its copy verified. TAKE_OVER only
- * lists the claims, to find the next owner number. */
+ * lists the claims, to find the next owner number. A standby's check only runs the probes. */
 #include "server/tiering/control/store_control_impl.h"
 
 #include <errno.h>
@@ -24,7 +24,8 @@ enum setup_phase { SETUP_TESTING, SETUP_CLEANING, SETUP_FINISHED, SETUP_COMPARIN
 
 struct store_setup {
     struct controller *c;
-    struct call *call;
+    struct call *call; /* NULL if `tested` gets the result instead */
+    store_tested tested;
     Sluice__StoreConfig *next;
     bool first;  /* the cluster has no store yet */
     bool moves;  /* the URL or address changes */
@@ -130,7 +131,7 @@ static bool accept_response(struct object_request *r, const char *operation)
 
 static void check_encryption(struct store_setup *x, uint32_t node, bool plain)
 {
-    if (plain && !x->next->plain) {
+    if (plain && x->call != NULL && !x->next->plain) {
         record_failure(x, SLUICE_E_INVALID, node,
                        "its setting 'encryption' is false, so records would be stored "
                        "unencrypted: enable it, or accept that with --plain");
@@ -340,24 +341,42 @@ static bool is_forced(const struct call *call)
     return force;
 }
 
+static struct store_setup *begin_setup(struct controller *c, const Sluice__StoreConfig *next)
+{
+    struct store_setup *x = c->store->setup = xcalloc(1, sizeof *x);
+    x->c = c;
+    x->next = message_clone(&next->base);
+    x->nonce = env_random_u64(c->o.env);
+    x->deadline_ms = controller_now(c) + TEST_TIMEOUT_MS;
+    return x;
+}
+
+void store_setup_test(struct controller *c, const Sluice__StoreConfig *config, store_tested tested)
+{
+    struct store_setup *x = begin_setup(c, config);
+    char err[ERR_MAX];
+    x->tested = tested;
+    x->objects = store_control_open(c, config, err);
+    if (x->objects == NULL) {
+        refuse(x, SLUICE_E_INVALID, c->self, err);
+    } else {
+        probe_here(x);
+    }
+}
+
 void store_setup_start(struct call *call, const Sluice__StoreConfig *next, bool take_over)
 {
     struct controller *c = call->c;
     const Sluice__StoreConfig *old = c->store->config.m;
-    struct store_setup *x = xcalloc(1, sizeof *x);
-    x->c = c;
+    struct store_setup *x = begin_setup(c, next);
     x->call = call;
-    x->next = message_clone(&next->base);
     x->first = old == NULL;
     x->moves = old != NULL &&
                (strcmp(old->url, next->url) != 0 || strcmp(old->address, next->address) != 0);
     x->forced = x->moves && is_forced(call);
     x->take_over = take_over;
-    x->nonce = env_random_u64(c->o.env);
-    x->deadline_ms = controller_now(c) + TEST_TIMEOUT_MS;
     call->pending++;
     call->state = CALL_CONFIRMING; /* nothing has been proposed yet */
-    c->store->setup = x;
     char err[ERR_MAX];
     bool encrypts = c->settings->encryption && c->o.node->settings.encryption;
     check_encryption(x, c->self, !take_over && !encrypts);
@@ -376,12 +395,9 @@ void store_setup_start(struct call *call, const Sluice__StoreConfig *next, bool 
     }
 }
 
-static void end_setup(struct store_setup *x, bool cancelled)
+static void end_call(struct store_setup *x, bool cancelled)
 {
     struct call *call = x->call;
-    cancel_requests(x);
-    object_store_close(x->objects);
-    x->c->store->setup = NULL;
     call->pending--;
     if (!cancelled && x->code == SLUICE_E_OK) {
         x->code = call_still_allowed(call, x->error);
@@ -395,6 +411,18 @@ static void end_setup(struct store_setup *x, bool cancelled)
             store_move_forced(x->c);
         }
         store_change_commit(call, x->next);
+    }
+}
+
+static void end_setup(struct store_setup *x, bool cancelled)
+{
+    cancel_requests(x);
+    object_store_close(x->objects);
+    x->c->store->setup = NULL;
+    if (x->call != NULL) {
+        end_call(x, cancelled);
+    } else if (!cancelled) {
+        x->tested(x->c, x->code, x->error);
     }
     sluice__store_config__free_unpacked(x->next, NULL);
     free(x);

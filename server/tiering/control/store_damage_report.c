@@ -7,6 +7,8 @@
 #include "proto/base.h"
 #include "proto/error.h"
 #include "proto/internal_stream.h"
+#include "proto/unpack.h"
+#include "server/state/accounts/freed_names.h"
 #include "server/state/restore/restore_image.h"
 #include "server/tiering/store/backup_reader.h"
 #include "server/tiering/store/unfinished_copy.h"
@@ -127,8 +129,33 @@ void damage_report_add_unfinished(struct damage_report *r, const struct cluster_
     }
 }
 
-void damage_report_add_discarded(struct damage_report *r, const struct cluster_map *map)
+/* The first user's keys survive, and a user without keys has nothing that its namesake lacks. */
+static void add_discarded_user(struct damage_report *r, const struct access_object *o,
+                               const struct cluster_map *backup)
 {
+    Sluice__UserInfo *user = sluice__user_info__unpack(unpack_memory(), o->n, o->body);
+    bool has_secrets = user != NULL && user->n_keys + user->n_passwords > 0;
+    bool is_replaced = access_state_find(backup->access, ACCESS_USER, o->account, o->name) != NULL;
+    sluice__user_info__free_unpacked(user, NULL);
+    if (strcmp(o->name, FIRST_USER) != 0 && (has_secrets || !is_replaced)) {
+        char problem[ERR_MAX];
+        err_set(problem, "the new cluster's user %s is %s", o->name,
+                is_replaced ? "replaced by the backup's, which has other access keys"
+                            : "discarded, with its access keys");
+        Sluice__StoreDamage m = SLUICE__STORE_DAMAGE__INIT;
+        m.problem = problem;
+        m.account = (char *)(uintptr_t)o->account;
+        m.repaired = true;
+        damage_report_add(r, &m);
+    }
+}
+
+void damage_report_add_discarded(struct damage_report *r, const struct cluster_map *map,
+                                 const struct cluster_map *backup)
+{
+    for (unsigned i = 0; i < access_state_position(map->access, ACCESS_POLICY, "", ""); i++) {
+        add_discarded_user(r, &map->access->objects[i], backup);
+    }
     for (unsigned at = 0; at < map->n_streams; at++) {
         const struct map_stream *s = cluster_map_at(map, at);
         if (restore_discards_stream(s, map->level)) {

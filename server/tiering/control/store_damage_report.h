@@ -27,9 +27,10 @@ void damage_report_add_skipped(struct damage_report *r, const struct backup_read
 /* Adds the copies that a point with this map and table has only in part. */
 void damage_report_add_unfinished(struct damage_report *r, const struct cluster_map *map,
                                   const struct backup_table *table);
-/* Adds the streams of a new cluster that its restore discards. They count as repaired, because the
- * backup loses nothing. */
-void damage_report_add_discarded(struct damage_report *r, const struct cluster_map *map);
+/* Adds the streams and users of a new cluster that its restore discards. They count as repaired,
+ * because the backup loses nothing. */
+void damage_report_add_discarded(struct damage_report *r, const struct cluster_map *map,
+                                 const struct cluster_map *backup);
 /* Sorts by stream, shard and offset, and removes what several replicas have reported. */
 void damage_report_sort(struct damage_report *r);
 /* Removes the messages that `other` has. Both are sorted. */

@@ -242,7 +242,20 @@ STORY(m2_a_handover_can_be_canceled_until_it_is_committed)
     for (size_t i = 0; i < ARRAY_LEN(changes); i++) {
         CHECK(request_change(w, changes[i], true) == SLUICE_E_REFUSED);
     }
-    CHECK(put_one(w).code == SLUICE_E_REFUSED);
+    CHECK(put_one(w).code == SLUICE_E_BUSY);
+}
+
+STORY(clients_of_the_former_site_retry_on_new_connections)
+{
+    open_site(w, 1);
+    struct kafka_client *reader = kafka_dial(w, 0), *writer = kafka_dial(w, 0);
+    CHECK(produce(writer, numbered(0, 1))->error_code == 0);
+    CHECK(request_change(w, CHANGE(HAND_OVER), false) == 0);
+    await_mark(w);
+    CHECK(produce(writer, numbered(1, 1))->error_code == KAFKA_E_NOT_LEADER_OR_FOLLOWER);
+    CHECK(kafka_await_end(writer, 2000));
+    CHECK(txn_is_retriable(commit_offset(reader, 1))); /* its coordinator was never created */
+    CHECK(txn_read_committed(reader, 0).n == 1 && !reader->ended);
 }
 
 STORY(m2_a_handover_that_cannot_finish_ends_by_itself)
@@ -461,23 +474,69 @@ STORY(m3_an_excluded_stream_needs_consent_and_jumps)
     CHECK(find_stream(w, "kept")->n_shards == 1);
 }
 
-static void change_user(struct world *w, Sluice__AccessChange__Kind kind, const char *name)
+/* ---- the standby ---- */
+
+static void create_user(struct world *w, const char *name)
 {
     Sluice__AccessChange m = SLUICE__ACCESS_CHANGE__INIT;
-    m.kind = kind;
+    m.kind = SLUICE__ACCESS_CHANGE__KIND__USER_CREATE;
     m.user = TEXT(name);
     CHECK(decode(ask(w, 0, FRAME_ACCESS_CHANGE, &m)).code == 0);
 }
 
-STORY(a_standby_may_have_a_user_for_its_workers)
+static Sluice__StoreRestore make_check(Sluice__StoreRestore m)
 {
-    Sluice__StoreRestore m = hand_over_site(w), refused = m;
-    change_user(w, SLUICE__ACCESS_CHANGE__KIND__USER_CREATE, "admin");
-    change_user(w, SLUICE__ACCESS_CHANGE__KIND__USER_CREATE, "worker");
-    change_user(w, SLUICE__ACCESS_CHANGE__KIND__USER_CREATE, "ann");
-    CHECK(decode(ask(w, 0, FRAME_STORE_RESTORE, &refused)).code == SLUICE_E_IN_USE);
-    change_user(w, SLUICE__ACCESS_CHANGE__KIND__USER_DELETE, "ann");
+    m.dry_run = m.as_standby = true;
+    return m;
+}
+
+STORY(a_standby_may_have_users_and_the_restore_lists_them)
+{
+    const Sluice__StoreRestore m = hand_over_site(w), check = make_check(m);
+    create_user(w, "admin");
+    create_user(w, "prometheus");
+    create_user(w, "worker");
+    const Sluice__StoreRestoreReply *r = run_restore(w, &check);
+    CHECK(r->n_damage == 2 && r->damage[0]->repaired);
+    CHECK(strstr(r->damage[0]->problem, "user prometheus is discarded") != NULL);
     check_continues(w, m);
+}
+
+STORY(the_check_needs_every_node_to_write_and_delete)
+{
+    const Sluice__StoreRestore m = hand_over_site(w), check = make_check(m);
+    for (unsigned node = 0; node < 3; node++) {
+        const struct object_sim_faults faults = {
+            .ops = 1u << (node == 0 ? OBJECT_DELETE : OBJECT_PUT), .deny = true};
+        object_sim_set_faults(tier.store, node, &faults);
+        CHECK(is_refused(w, &check, SLUICE_E_REFUSED, node == 0 ? "delete" : "write"));
+        set_faults(NULL);
+    }
+    const size_t objects = list_objects("");
+    CHECK(run_restore(w, &check)->handed_over && list_objects("") == objects);
+    check_continues(w, m);
+}
+
+static void tune_other_site(struct settings *s, unsigned node)
+{
+    tune_real_time(s, node);
+    snprintf(s->region, sizeof s->region, "eu-west-1");
+    snprintf(s->kafka_msk_cluster, sizeof s->kafka_msk_cluster, "west/default");
+    s->strict_keys = true;
+}
+
+STORY(other_settings_fail_the_check_but_not_the_restore)
+{
+    open_site(w, 1);
+    CHECK(request_change(w, CHANGE(HAND_OVER), false) == 0);
+    await_mark(w);
+    w->tune = tune_other_site;
+    const Sluice__StoreRestore m = start_standby(w), check = make_check(m);
+    const char *expected = "region is 'eu-west-1' instead of 'us-east-1'; strict-keys is 'true' "
+                           "instead of 'false'; kafka-msk-cluster is 'west/default' instead of "
+                           "'sluice/default'";
+    CHECK(is_refused(w, &check, SLUICE_E_INVALID, expected));
+    CHECK(strcmp(run_restore(w, &m)->differing_settings, expected) == 0);
 }
 
 STORY(a_handover_needs_the_feature_level)
@@ -510,7 +569,10 @@ int main(void)
         cmocka_unit_test(m3_points_from_before_a_handover_reuse_no_offset),
         cmocka_unit_test(m3_a_point_without_the_mark_jumps),
         cmocka_unit_test(m3_an_excluded_stream_needs_consent_and_jumps),
-        cmocka_unit_test(a_standby_may_have_a_user_for_its_workers),
+        cmocka_unit_test(clients_of_the_former_site_retry_on_new_connections),
+        cmocka_unit_test(a_standby_may_have_users_and_the_restore_lists_them),
+        cmocka_unit_test(the_check_needs_every_node_to_write_and_delete),
+        cmocka_unit_test(other_settings_fail_the_check_but_not_the_restore),
         cmocka_unit_test(a_handover_needs_the_feature_level),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
