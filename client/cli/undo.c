@@ -12,7 +12,12 @@
 
 #define SHELL_SAFE "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789_.-/:"
 
-enum { DESCRIBE_TIMEOUT_MS = 3000, BUSY_PAUSE_MS = 200, ANSWER_SIZE = 16 };
+enum {
+    DESCRIBE_TIMEOUT_MS = 3000,
+    POINT_TIMEOUT_MS = 30000,
+    BUSY_PAUSE_MS = 200,
+    ANSWER_SIZE = 16
+};
 enum { BEHIND_MS = 120000 }; /* a single incomplete round is normal */
 
 /* ---- asking ---- */
@@ -109,6 +114,9 @@ static bool inspect_backup(struct cli *c, struct cli_undo *u)
     return obstacle != NULL;
 }
 
+static const struct sluice_call_options point_options = {
+    .timeout_ms = POINT_TIMEOUT_MS, .patient = true, .no_busy_wait = true};
+
 /* While the round is running, the cluster replies BUSY, and recognizes the repetition by `id`. */
 static Sluice__StoreChange make_point_request(struct cli *c, const char *reason, uint8_t id[16])
 {
@@ -128,12 +136,11 @@ static bool take_point(struct cli *c, struct cli_undo *u)
     m.stream = (char *)(uintptr_t)(u->stream != NULL ? u->stream : "");
     Sluice__StoreReply *r;
     char message[SLUICE_MESSAGE_MAX];
-    const struct sluice_call_options o = {.no_busy_wait = true};
-    int code = cli_ask(c, FRAME_STORE_CHANGE, &m.base, &o, &r, message, sizeof message);
+    int code = cli_ask(c, FRAME_STORE_CHANGE, &m.base, &point_options, &r, message, sizeof message);
     while (code == SLUICE_E_BUSY) {
         fputs("waiting for a restore point\n", stderr);
         cli_sleep(c, BUSY_PAUSE_MS);
-        code = cli_ask(c, FRAME_STORE_CHANGE, &m.base, &o, &r, message, sizeof message);
+        code = cli_ask(c, FRAME_STORE_CHANGE, &m.base, &point_options, &r, message, sizeof message);
     }
     if (code == 0) {
         bool complete = r->point != NULL && r->point->complete;
@@ -231,9 +238,8 @@ static int run_point(struct cli *c)
     }
     uint8_t id[16];
     const Sluice__StoreChange m = make_point_request(c, "", id);
-    const struct sluice_call_options o = {0};
     Sluice__StoreReply *r;
-    int status = cli_request_while_busy(c, FRAME_STORE_CHANGE, &m.base, &o, &r);
+    int status = cli_request_while_busy(c, FRAME_STORE_CHANGE, &m.base, &point_options, &r);
     if (status != CLI_DONE) {
         return status;
     }
