@@ -165,13 +165,7 @@ def send_natively(stream):
 
 
 def start(stream, send):
-    def report_errors():
-        try:
-            send(stream)
-        except Exception as error:
-            errors[stream].append(repr(error))
-
-    thread = threading.Thread(target=report_errors, daemon=True)
+    thread = threading.Thread(target=send, args=[stream], name=stream, daemon=True)
     thread.start()
     return thread
 
@@ -189,6 +183,7 @@ SENDERS = {
     "put_records": send_with_put_records,
     "native": send_natively,
 }
+threading.excepthook = lambda e: errors[e.thread.name].append(repr(e.exc_value))
 threads = [start(*sender) for sender in SENDERS.items()]
 for name in SENDERS:
     wait_for(lambda: f"a producer does not start: {dict(errors)}", 1, lambda s=name: continues(s))

@@ -44,8 +44,8 @@ struct store_restore {
     uint32_t silent_owner; /* that was watched */
     bool claimed;
     bool tests_writes; /* the test of a standby's access to the store has begun */
-    bool handed_over; /* this is the first restore of a final point */
-    bool uses_own;    /* a dry run reads the cluster's store with the stored credentials */
+    bool handed_over;  /* this is the first restore of a final point */
+    bool uses_own;     /* a dry run reads the cluster's store with the stored credentials */
 };
 
 int check_store_restore(struct call *call, const Sluice__StoreRestore *m, const char **err)
