@@ -61,6 +61,11 @@ must "and restarts as advised" \
     start_site west 16100 --set region=us-east-1 --set 'private-endpoints=inside=127.0.2.{N}:4568'
 must "its check passes" until_ok 10 check_standby 0
 check "and lists the key that will be lost" says "user prometheus is replaced"
+must "it has an administrator of its own" create_user local '"*"' '*'
+must "with a certificate" exits 0 sluice cert user west/certs local
+check "who cannot restore" exits 1 env SLUICE_CERT=west/certs/user-local.pem \
+    SLUICE_KEY=west/certs/user-local.key sluice cluster restore "${backup[@]}"
+check "because the backup lacks that user" says 'would lock you out'
 
 program 120 "$python" "$kafka_tests/handover_producers.py" "${backup[0]}" "${java[@]}"
 kafka_check_nodes

@@ -346,6 +346,25 @@ static bool refuse_other_account(struct store_restore *x, const struct controlle
     return refused;
 }
 
+/* A caller's access keys survive the restore, but a certificate needs its user in the backup. */
+static bool refuse_lockout(struct store_restore *x, const struct controller_machine *backup)
+{
+    const struct caller *who = &x->call->caller;
+    struct cluster_map *map = controller_machine_map(backup);
+    bool refused = !x->m->dry_run && !x->claimed && who->kind == CALLER_USER &&
+                   !caller_is_role(who) && who->access_key[0] == '\0' &&
+                   access_state_position(map->access, ACCESS_POLICY, "", "") > 0 &&
+                   access_state_find(map->access, ACCESS_USER, who->account, who->user) == NULL;
+    cluster_map_unref(map);
+    if (refused) {
+        refuse(
+            x, SLUICE_E_INVALID,
+            "the backup does not have your certificate's user, so the restore would lock you out",
+            "run it with an access key, or as a user whom the backup has");
+    }
+    return refused;
+}
+
 /* Only a standby's check fails, because a real restore may be all that is left to do. */
 static bool refuse_other_settings(struct store_restore *x, const struct controller_machine *backup,
                                   char differences[ERR_MAX])
@@ -401,8 +420,8 @@ static void use_backup(struct store_restore *x)
     }
     char differences[ERR_MAX] = "";
     details.differing_settings = differences;
-    bool refused =
-        refuse_other_account(x, a.machine) || refuse_other_settings(x, a.machine, differences);
+    bool refused = refuse_other_account(x, a.machine) || refuse_lockout(x, a.machine) ||
+                   refuse_other_settings(x, a.machine, differences);
     if (!refused && (x->claimed || x->m->read_only || x->m->dry_run)) {
         adopt(x, &a);
     } else if (!refused && x->handed_over) {
