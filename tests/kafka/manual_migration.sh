@@ -90,6 +90,7 @@ check "gets no ALLOW without its DENY" says 'no ALLOW was copied'
 echo '{"Statement": {"Effect": "Allow", "Action": "iam:AttachUserPolicy", "Resource": "*"}}' >acls
 must "a policy" exits 0 "${as_admin[@]}" sluice policy set acls acls
 must "that permits it" exits 0 "${as_admin[@]}" sluice policy attach acls --user mover
+check "a source without ACLs" exits 1 sluice migrate acls --dry-run --source-config sluice.properties
 check "a dry run" exits 0 bash -c "$(block sh 6) --dry-run"
 check "lists the ACLs" says '^not copied +DENY User:shop ALL from \* on GROUP LITERAL secret'
 check "and copies none" [ "$(count_acls shop)" = 0 ]

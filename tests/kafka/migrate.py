@@ -273,6 +273,7 @@ def m8_recreated():
         copy.process.send_signal(signal.SIGCONT)
         copy.expect("created again")
         equal("the status", copy.process.wait(100), 1)
+    check("the cluster knows of the stop", progress_of("again")["stalled_partitions"] == 1)
     migrate("copy", "again", status=1, says="an earlier topic")
     equal("no record of the new topic", offsets("again"), [0, 1, 2])
 
@@ -389,6 +390,73 @@ def m9_group_offsets():
     expect_offsets("hidden", 2, None, None)
 
 
+def m9_uncommitted_partition():
+    group = ("groups", "partial", "--group", "partial")
+    create("partial", 2)
+    write("partial", numbered(3) + numbered(4, partition=1))
+    migrate("copy", "partial")
+    commit_offset(SOURCE, "partial", "partial", 3)
+    migrate(*group, "-o", "json", says='"copied":1')
+    early = Consumer(settings(TARGET, group_id="partial"))
+    early.commit(offsets=[TopicPartition("partial", 1, 4)], asynchronous=False)
+    migrate(*group, status=1, says="may start at offset 0 in the source, but at 4 in Sluice")
+    migrate(*group, "--overwrite")
+    found = early.committed([TopicPartition("partial", p) for p in (0, 1)])
+    equal("no record is skipped", [p.offset for p in found], [3, 0])
+    migrate("finish", "partial")
+    write("partial", numbered(1))
+    migrate(*group, status=1, says="If the group has not read them, use --accept-loss")
+    migrate(*group, "--accept-loss", "partial")
+
+
+def m9_hidden_topic():
+    def hide(response, _):
+        return response.replace(b"seen-not", b"__absent")
+
+    for topic in ("seen", "seen-not"):
+        create(topic)
+    commit_offset(SOURCE, "seer", "seen", 0)
+    migrate("copy", "seen*")
+    with clients.altered_source(METADATA, hide) as source:
+        command = ("migrate", "groups", "--source", source, "--topic", "seen*", "--group", "seer")
+        sluice(*command, status=1, says="topic 'seen-not' is being migrated, but")
+        sluice(*command, "--exclude", "seen-not")
+
+
+def m13_gaps_and_uncommitted():
+    """A group has read partition 0 up to an aborted record, and nothing of partition 1."""
+    create("gaps", 2)
+    write("gaps", numbered(2) + numbered(2, partition=1))
+    producer = Producer(settings(SOURCE, transactional_id="gaps"))
+    producer.init_transactions()
+    producer.begin_transaction()
+    producer.produce("gaps", "aborted", partition=0)
+    producer.flush()
+    migrate("copy", "gaps")
+    migrate("verify", "gaps", "--timeout", "1s", status=1, says="no transaction stays open")
+    producer.abort_transaction()
+    migrate("copy", "gaps")
+    commit_offset(SOURCE, "gaps-moved", "gaps", 2)
+    migrate("groups", "gaps", "--group", "gaps-moved")
+    for partition, offset in enumerate((3, 2)):
+        results(admin.delete_records([TopicPartition("gaps", partition, offset)]))
+    migrate("finish", "gaps", status=1, says="partition 1: group 'gaps-moved' has not committed")
+    consumer = Consumer(settings(TARGET, group_id="gaps-moved"))
+    consumer.commit(offsets=[TopicPartition("gaps", 1, 2)], asynchronous=False)
+    migrate("finish", "gaps")
+    equal("the offset is in range", consumer.committed([TopicPartition("gaps", 0)])[0].offset, 3)
+
+
+def m13_changed_settings():
+    create("raised", 1, {"retention.ms": "600000"})
+    migrate("copy", "raised")
+    for name, value in (("retention.ms", "-1"), ("cleanup.policy", "compact")):
+        alter("raised", {"retention.ms": "600000"} | {name: value})
+        migrate("finish", "raised", "--timeout", "1s", status=1, says="retention.ms keeps less")
+    migrate("copy", "raised")
+    migrate("finish", "raised")
+
+
 def m10_finish():
     create("quiet")
     write("quiet", numbered(3))
@@ -469,7 +537,7 @@ def m13_retention(topic, setting, kept, claimed, more=None):
         run("copy", "--once")
         until_equal(10, lambda: first_offset(topic), 2)
         equal(f"{topic}: and no more", offsets(topic), list(range(2, 60)))
-        move("dead", 1, status=1, says="at offset 1, but the copy starts at 2. Kafka has deleted")
+        move("dead", 1, status=1, says="offset 1, but the copy's retention keeps only those from 2")
         move("dead", 1, "--accept-loss", topic, says="accepted a loss")
         move("slow", 5)
         unread = f"group '{topic}-slow' has yet to read offsets 5 to "
@@ -479,9 +547,11 @@ def m13_retention(topic, setting, kept, claimed, more=None):
         run("finish", status=1, says=f"group '{topic}-dead' has yet to read offsets 2 to ")
         equal(f"{topic}: a refusal deletes nothing", offsets(topic), list(range(2, 60)))
         run("finish", "--accept-loss", topic, says="accepted a loss")
+        move("late", 5, status=1, says="Run its consumers on Kafka until they get there")
         wait_for(f"{topic}: the retention applies", 60, lambda: first_offset(topic) > 5)
         move("late", 5, status=1, says="Run its consumers on Kafka until they get there")
         move("late", 60)
+        run("verify", "--target", TARGET, says="equal")
 
 
 def m13_size():
@@ -603,6 +673,8 @@ INDEPENDENT += [m8_recreated, m9_groups, records_and_settings, refusals]
 INDEPENDENT += [redpanda_settings, moved_coordinator, zero_bytes_in_header_names]
 INDEPENDENT += [leaderless_partition, oversized_limit, m9_group_offsets]
 INDEPENDENT += [m7_first_copy, m11_incomplete_copy, append_times, different_settings]
+INDEPENDENT += [m9_uncommitted_partition, m9_hidden_topic]
+INDEPENDENT += [m13_gaps_and_uncommitted, m13_changed_settings]
 WAITING = [m13_size, m13_time, m13_compacted, stalled_partition, stalled_copy]
 with ThreadPoolExecutor(4) as cases, ThreadPoolExecutor(len(WAITING)) as waiting:
     for outcomes in (waiting.map(run, WAITING), cases.map(run, INDEPENDENT)):

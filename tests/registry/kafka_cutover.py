@@ -181,9 +181,9 @@ class Cutover:
             self.await_copy()
             time.sleep(RETENTION_S)  # a record that expires later is no fault of the migration
         self.run("finish")
+        if self.retention == "size" and not self.finished:  # a put makes the limit apply
+            self.write(TARGET, size=10)
         self.finished = True
-        if self.retention != "none":  # let the retention apply before a late group moves
-            time.sleep(15)
 
     def expire(self):
         slowest = [min(g.next[p] for g in self.groups) for p in range(PARTITIONS)]
@@ -192,8 +192,8 @@ class Cutover:
 
     def step(self):
         group = self.random.choice(self.groups)
-        steps = {"consume": 4, "move": 2, "early": 2, "start": 2, "stop": 1, "expire": 2}
-        steps |= {} if self.finished else {"write": 5, "verify": 1, "finish": 0.5}
+        steps = {"consume": 4, "move": 2, "early": 2, "start": 2, "stop": 1}
+        steps |= {} if self.finished else {"write": 5, "expire": 2, "verify": 1, "finish": 0.5}
         name = self.random.choices(list(steps), list(steps.values()))[0]
         limit = self.random.randint(1, 60)
         self.history.append(f"{name} {group.name}")

@@ -138,6 +138,11 @@ static int read_and_copy(struct acl_copy *c)
         return cli_error("%s", err);
     }
     void **bindings = c->source.rd.DescribeAcls_result_acls(event, &c->n);
+    if (c->n == 0) { /* librdkafka returns a refusal as an empty list */
+        c->source.rd.event_destroy(event);
+        return cli_error("the source lists no ACLs. Check that it has an authorizer, and that its "
+                         "user has Describe on the cluster");
+    }
     c->acls = xcalloc(c->n + 1, sizeof *c->acls);
     for (size_t i = 0; i < c->n; i++) {
         read_acl(c, bindings[i], &c->acls[i]);
@@ -162,7 +167,9 @@ static int run_acls(struct cli *cli)
 {
     struct acl_copy c = {.cli = cli};
     int status = source_open(&c.source, cli, "source");
-    status = status == CLI_DONE ? source_open(&c.target, cli, "target") : status;
+    if (status == CLI_DONE && !cli_flag(cli, "dry-run")) {
+        status = source_open(&c.target, cli, "target");
+    }
     status = status == CLI_DONE ? read_and_copy(&c) : status;
     source_close(&c.target);
     source_close(&c.source);

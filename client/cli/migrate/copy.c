@@ -23,15 +23,23 @@ static void visit_partitions(const struct migrate_topic *t, void (*visit)(struct
     }
 }
 
+/* Calls a function that describes the stream, and thereby reports the progress to the cluster. */
+static int report_during(int (*describe)(struct migration *, struct migrate_topic *, char[ERR_MAX]),
+                         struct migration *m, struct migrate_topic *t, char err[ERR_MAX])
+{
+    Sluice__MigrationProgress report;
+    copy_fill_report(t, &report);
+    t->report = &report;
+    int code = describe(m, t, err);
+    t->report = NULL;
+    return code;
+}
+
 static void refresh_topic(struct copier *c, struct migrate_topic *t)
 {
     struct topic_copy *copy = t->copy;
     char err[ERR_MAX];
-    Sluice__MigrationProgress report;
-    copy_fill_report(t, &report);
-    t->report = &report;
-    int code = copy_topic_sync(c->migration, t, err);
-    t->report = NULL;
+    int code = report_during(copy_topic_sync, c->migration, t, err);
     if (code == 0 && !t->finished) {
         copy->partitions = xrealloc(copy->partitions, t->source.n_partitions * sizeof(void *));
         for (; copy->n_partitions < t->source.n_partitions; copy->n_partitions++) {
@@ -95,6 +103,9 @@ static bool refresh_topics(struct copier *c)
         t->copy = t->copy != NULL ? t->copy : xcalloc(1, sizeof *t->copy);
         if (!t->copy->stopped) {
             refresh_topic(c, t);
+        }
+        if (t->copy->stopped && t->copy->n_partitions > 0 && !t->finished) {
+            report_during(migrate_describe, m, t, err);
         }
     }
     if (c->has_started) {

@@ -149,7 +149,7 @@ static void note_progress(struct partition_copy *p)
 static uint64_t get_stall_ms(const struct partition_copy *p)
 {
     const struct source_range *range = &p->topic->source.ranges[p->index];
-    bool has_lag = range->leaderless || p->copied < range->stable;
+    bool has_lag = range->leaderless || p->copied < range->end;
     return has_lag ? migrate_now_ms(p->copier->migration) - p->advanced_ms : 0;
 }
 
@@ -164,12 +164,13 @@ static void watch_progress(struct partition_copy *p)
     const struct source_range *range = &p->topic->source.ranges[p->index];
     p->is_current = !range->leaderless && p->copied >= min_u64(p->previous_end, range->stable);
     p->previous_end = range->stable;
-    if (!range->leaderless && p->copied >= range->stable) {
+    if (!range->leaderless && p->copied >= range->end) {
         note_advance(p);
     } else if (p->cursor.topic != NULL && get_stall_ms(p) >= p->restart_after_ms) {
         char reason[ERR_MAX];
-        err_set(reason, "stalled at offset %" PRIu64 " for %" PRIu64 " seconds", p->copied,
-                get_stall_ms(p) / 1000);
+        err_set(reason, "stalled at offset %" PRIu64 " for %" PRIu64 " seconds%s", p->copied,
+                get_stall_ms(p) / 1000,
+                p->copied == range->stable ? ", because the source has an open transaction" : "");
         p->restart_after_ms = 2 * get_stall_ms(p);
         fail_partition(p, true, reason);
     }

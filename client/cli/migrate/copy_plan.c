@@ -69,13 +69,6 @@ static bool is_given(const struct migrate_topic *t, const char *setting)
     return json_object_get(t->source.settings, setting) != NULL;
 }
 
-static bool has_retention(const struct migrate_topic *t, const char *limit)
-{
-    const char *policy = json_string_value(json_object_get(t->source.settings, "cleanup.policy"));
-    return policy != NULL && strstr(policy, "delete") != NULL &&
-           migrate_get_number(t, limit, UINT64_MAX) != UINT64_MAX;
-}
-
 /* Checks a topic like copy_topic_check(), and warns of settings that behave differently here. */
 static int check_topic(struct migration *m, struct migrate_topic *t, char err[ERR_MAX])
 {
@@ -87,7 +80,7 @@ static int check_topic(struct migration *m, struct migrate_topic *t, char err[ER
     warn(t, compacted && migrate_get_number(t, "delete.retention.ms", UNITS_DAY_MS) < UNITS_HOUR_MS,
          "the copy must catch up within delete.retention.ms, which is less than an hour. Raise it "
          "in the source");
-    warn(t, has_retention(t, "retention.bytes"),
+    warn(t, migrate_get_limit(t, "retention.bytes") != UINT64_MAX,
          "Kafka keeps up to a segment more than retention.bytes, but after 'finish' Sluice does "
          "not. Raise it if consumers can be that far behind");
     warn(t,
@@ -141,7 +134,7 @@ static int print_plan(struct migration *m)
         }
         warn(t, !copy_is_lag_known(t),
              "partitions without a leader are neither checked nor counted");
-        expire_by_time |= !t->finished && has_retention(t, "retention.ms");
+        expire_by_time |= !t->finished && migrate_get_limit(t, "retention.ms") != UINT64_MAX;
         cli_table_cell(&table, "%s", t->source.name);
         cli_table_cell(&table, "%u", t->source.n_partitions);
         cli_table_cell(&table, "%" PRIu64, copy_count_lag(t));

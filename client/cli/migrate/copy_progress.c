@@ -94,7 +94,7 @@ void copy_fill_report(const struct migrate_topic *t, Sluice__MigrationProgress *
     struct copy_counts n = {0};
     count_topic(t, &n);
     sluice__migration_progress__init(out);
-    out->lag_known = copy_is_lag_known(t) && t->copy->n_partitions > 0;
+    out->lag_known = copy_is_lag_known(t) && t->copy->n_partitions > 0 && !t->copy->stopped;
     out->lag = out->lag_known ? copy_count_lag(t) : 0;
     out->stalled_partitions = n.stopped + n.stalled;
 }

@@ -40,6 +40,7 @@ static int check_ends(struct migration *m, uint64_t *sum, char err[ERR_MAX])
         struct migrate_topic *t = migrate_topic_at(m, i);
         char reason[ERR_MAX];
         int code = migrate_describe(m, t, reason);
+        code = code == 0 && !t->finished ? retention_check_settings(m, t, reason) : code;
         if (code != 0) {
             return err_code(code, err, "topic '%s': %s", t->source.name, reason);
         }
@@ -261,6 +262,7 @@ const struct cli_command cli_migrate_finish = {
     {MIGRATE_OPTIONS("(required)"),
      {"timeout", "DURATION", "how long to wait for the source to become quiet (default: 1m)"},
      {"without-source", NULL, "if the source is lost: do not check that the copy is complete"},
+     {"ignore-config", "PATTERN", "these limits may be lower than the source's; can be repeated"},
      {"accept-loss", "PATTERN",
       "finish these topics even if that deletes records which a group has yet to read; can be "
       "repeated"}},

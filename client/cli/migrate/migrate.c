@@ -27,7 +27,7 @@ static int match_topic(const char *name, const char *pattern)
                                                                         : fnmatch(pattern, name, 0);
 }
 
-static bool is_selected(const struct cli *c, const char *name)
+bool migrate_is_selected(const struct cli *c, const char *name)
 {
     bool selected = cli_value(c, "topic") == NULL && match_topic(name, "*") == 0;
     const char *pattern;
@@ -51,7 +51,7 @@ bool migrate_refresh(struct migration *m, char err[ERR_MAX])
     }
     for (size_t i = 0; i < json_array_size(names); i++) {
         const char *name = json_string_value(json_array_get(names, i));
-        if (is_selected(m->cli, name) && !ARRAY_HAS(m->topics, m->n_topics, ->name, name)) {
+        if (migrate_is_selected(m->cli, name) && !ARRAY_HAS(m->topics, m->n_topics, ->name, name)) {
             struct migrate_topic *t = xcalloc(1, sizeof *t);
             t->source.name = xstrdup(name);
             ARRAY_GROW(m->topics, m->n_topics, m->capacity, 16);
@@ -129,6 +129,13 @@ uint64_t migrate_get_number(const struct migrate_topic *t, const char *name, uin
     const char *text = json_string_value(json_object_get(t->source.settings, name));
     uint64_t number;
     return text != NULL && cli_parse_number(text, &number) ? number : otherwise;
+}
+
+uint64_t migrate_get_limit(const struct migrate_topic *t, const char *name)
+{
+    const char *policy = json_string_value(json_object_get(t->source.settings, "cleanup.policy"));
+    bool deletes = policy != NULL && strstr(policy, "delete") != NULL;
+    return deletes ? migrate_get_number(t, name, UINT64_MAX) : UINT64_MAX;
 }
 
 uint64_t migrate_sum_ends(const struct migrate_topic *t)

@@ -59,9 +59,13 @@ int migrate_run(struct cli *c, int (*run)(struct migration *m));
 bool migrate_refresh(struct migration *m, char err[ERR_MAX]);
 /* Returns true if the name matches one of the option's patterns. */
 bool migrate_matches(const struct cli *c, const char *option, const char *name);
+/* Returns true if --topic and --exclude select a topic of this name. */
+bool migrate_is_selected(const struct cli *c, const char *name);
 bool migrate_is_compacted(const struct migrate_topic *t);
 /* Returns a setting of the source's topic, or `otherwise` unless it is a natural number. */
 uint64_t migrate_get_number(const struct migrate_topic *t, const char *name, uint64_t otherwise);
+/* Returns the source's retention.ms or retention.bytes, or UINT64_MAX if it has no such limit. */
+uint64_t migrate_get_limit(const struct migrate_topic *t, const char *name);
 /* Returns the sum of the ends of the source's partitions. */
 uint64_t migrate_sum_ends(const struct migrate_topic *t);
 /* Returns the time on a monotonic clock. */
@@ -104,6 +108,9 @@ int migrate_query_shard(struct migration *m, const struct migrate_topic *t,
  * in "the group is". */
 int migrate_await_offset(struct migration *m, struct migrate_topic *t, uint32_t partition,
                          uint64_t offset, const char *whose, char err[ERR_MAX]);
+/* Commits an offset for a group without members. */
+int migrate_set_offset(struct migration *m, const char *group, const struct rd_partition *to,
+                       char err[ERR_MAX]);
 /* Moves the partition's start to the offset, unless the cleanup policy is `compact` alone. */
 int migrate_trim(struct migration *m, const struct migrate_topic *t, uint32_t partition,
                  uint64_t offset, char err[ERR_MAX]);

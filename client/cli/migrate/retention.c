@@ -89,6 +89,32 @@ int retention_find_expired(struct migration *m, const struct migrate_topic *t, u
     return code;
 }
 
+static int check_limit(struct migration *m, const struct migrate_topic *t, const char *name,
+                       uint64_t own, char err[ERR_MAX])
+{
+    if (own == UINT64_MAX || own >= migrate_get_limit(t, name) ||
+        migrate_matches(m->cli, "ignore-config", name)) {
+        return 0;
+    }
+    return err_code(SLUICE_E_NOT_READY, err,
+                    "the stream's %s keeps less than the source does. Run 'sluice migrate copy', "
+                    "which copies the settings, or use --ignore-config %s",
+                    name, name);
+}
+
+int retention_check_settings(struct migration *m, const struct migrate_topic *t, char err[ERR_MAX])
+{
+    const Sluice__StreamInfo *s = t->stream;
+    if (stream_is_compacted(s) || s->topic == NULL) {
+        return 0;
+    }
+    uint64_t ms = retention_period_ms(s->retention_ms, s->retention_hours);
+    int code = check_limit(m, t, "retention.ms", ms < RETENTION_FOREVER_MS ? ms : UINT64_MAX, err);
+    return code != 0
+               ? code
+               : check_limit(m, t, "retention.bytes", (uint64_t)s->topic->retention_bytes, err);
+}
+
 /* ---- groups ---- */
 
 /* Lists the groups that read the topic, from the name after `after`. The caller frees *reply. */
@@ -145,23 +171,35 @@ static int find_doomed_ranges(struct finish_check *f, bool *any, char err[ERR_MA
     return code;
 }
 
-static void check_offset(struct finish_check *f, const char *group,
-                         const Sluice__KafkaGroupPartition *p)
+/* A group can rest on a transaction marker. Once that is deleted, its offset would be out of
+ * range, and it could skip new records. Returns true if its position is safe. */
+static bool pass_gap(struct finish_check *f, const char *group,
+                     const Sluice__KafkaGroupPartition *p)
 {
-    if (strcmp(p->stream, f->topic->source.name) != 0 || p->offset < 0 ||
-        p->partition >= f->topic->stream->partitions || (p->lag_known && p->records_behind == 0)) {
+    const struct rd_partition end = {
+        .topic = p->stream, .partition = (int32_t)p->partition, .offset = (int64_t)p->end_offset};
+    char err[ERR_MAX];
+    int code = migrate_set_offset(f->migration, group, &end, err);
+    return code == 0 || code == SLUICE_E_IN_USE; /* running members are past the gap */
+}
+
+/* `p` is NULL if the group has no offset, so that its auto.offset.reset may choose the start. */
+static void check_partition(struct finish_check *f, const char *group, uint32_t partition,
+                            const Sluice__KafkaGroupPartition *p)
+{
+    const struct doomed_range *r = &f->ranges[partition];
+    uint64_t from = max_u64(p != NULL ? (uint64_t)p->offset : 0, r->from);
+    if (from >= r->to ||
+        (p != NULL && p->lag_known && p->records_behind == 0 && pass_gap(f, group, p))) {
         return;
     }
-    const struct doomed_range *r = &f->ranges[p->partition];
-    uint64_t from = max_u64((uint64_t)p->offset, r->from);
-    if (from < r->to) {
-        f->losses++;
-        migrate_report(f->topic, p->partition,
-                       "%sgroup '%s' has yet to read offsets %" PRIu64 " to %" PRIu64
-                       ", which exceed the retention and are deleted once the migration is "
-                       "finished",
-                       f->accepted ? "accepted a loss: " : "", group, from, r->to - 1);
-    }
+    f->losses++;
+    migrate_report(f->topic, partition,
+                   "%sgroup '%s' has %s offsets %" PRIu64 " to %" PRIu64
+                   ", which exceed the retention and are deleted once the migration is finished",
+                   f->accepted ? "accepted a loss: " : "", group,
+                   p != NULL ? "yet to read" : "not committed, and may have yet to read", from,
+                   r->to - 1);
 }
 
 static int check_group(struct finish_check *f, char *name, char err[ERR_MAX])
@@ -170,9 +208,19 @@ static int check_group(struct finish_check *f, char *name, char err[ERR_MAX])
     Sluice__KafkaGroupsReply *reply = NULL;
     request.group = name;
     int code = migrate_request(f->migration, FRAME_KAFKA_GROUPS, &request.base, NULL, &reply, err);
-    for (size_t i = 0; code == 0 && reply->n_groups == 1 && i < reply->groups[0]->n_partitions;
-         i++) {
-        check_offset(f, name, reply->groups[0]->partitions[i]);
+    if (code == 0 && reply->n_groups == 1) {
+        uint32_t n = f->topic->stream->partitions;
+        const Sluice__KafkaGroupPartition **committed = xcalloc(n + 1, sizeof(void *));
+        for (size_t i = 0; i < reply->groups[0]->n_partitions; i++) {
+            const Sluice__KafkaGroupPartition *p = reply->groups[0]->partitions[i];
+            if (strcmp(p->stream, f->topic->source.name) == 0 && p->offset >= 0) {
+                committed[min_u64(p->partition, n)] = p;
+            }
+        }
+        for (uint32_t p = 0; p < n; p++) {
+            check_partition(f, name, p, committed[p]);
+        }
+        free((void *)committed);
     }
     cli_free(reply);
     return code == SLUICE_E_NOT_FOUND ? 0 : code;

@@ -64,7 +64,23 @@ static bool was_restored(const Sluice__StreamInfo *s)
     return false;
 }
 
-static bool check_origin(struct migrate_topic *t, char err[ERR_MAX])
+/* M10: a group that has read such records in the source would skip as many in Sluice. */
+static bool check_growth(const struct cli *c, const struct migrate_topic *t, uint64_t copied,
+                         char err[ERR_MAX])
+{
+    bool moves_groups = cli_has(c, "group");
+    if (migrate_sum_ends(t) <= copied ||
+        (moves_groups && migrate_matches(c, "accept-loss", t->source.name))) {
+        return true;
+    }
+    return err_fail(err,
+                    "the source has grown by %" PRIu64 " offsets since the migration was "
+                    "finished. Those records are not copied: stop their producer%s",
+                    migrate_sum_ends(t) - copied,
+                    moves_groups ? ". If the group has not read them, use --accept-loss" : "");
+}
+
+static bool check_origin(const struct cli *c, struct migrate_topic *t, char err[ERR_MAX])
 {
     const char *origin = migration_source(t->stream);
     const char *tag = migrate_get_tag(t, MIGRATE_TAG_FINISHED);
@@ -72,11 +88,7 @@ static bool check_origin(struct migrate_topic *t, char err[ERR_MAX])
     t->finished = origin == NULL && str_skip_prefix(&tag, t->source.id) &&
                   str_skip_prefix(&tag, " ") && cli_parse_number(tag, &copied);
     if (t->finished) {
-        return migrate_sum_ends(t) <= copied ||
-               err_fail(err,
-                        "the source has grown by %" PRIu64 " offsets since the migration was "
-                        "finished. Those records are not copied: stop their producer",
-                        migrate_sum_ends(t) - copied);
+        return check_growth(c, t, copied, err);
     }
     if (t->source.lost != NULL) {
         return err_fail(err, "cannot read the source: %s", t->source.lost);
@@ -124,7 +136,7 @@ int migrate_describe(struct migration *m, struct migrate_topic *t, char err[ERR_
     cli_free(t->description);
     t->description = reply;
     t->stream = reply->stream;
-    return check_origin(t, err) ? 0 : SLUICE_E_REFUSED;
+    return check_origin(m->cli, t, err) ? 0 : SLUICE_E_REFUSED;
 }
 
 const Sluice__ShardInfo *migrate_find_shard(const struct migrate_topic *t, uint32_t partition)
@@ -172,10 +184,12 @@ int migrate_await_offset(struct migration *m, struct migrate_topic *t, uint32_t 
             code = migrate_query_shard(m, t, migrate_find_shard(t, partition), &at, err);
         }
         if (code == 0 && at.end < offset) {
-            code = err_code(SLUICE_E_NOT_READY, err,
-                            "%s at offset %" PRIu64 ", but the copy ends at %" PRIu64
-                            ". Check that 'sluice migrate copy' is running",
-                            whose, offset, at.end);
+            code =
+                err_code(SLUICE_E_NOT_READY, err,
+                         "%s at offset %" PRIu64 ", but the copy ends at %" PRIu64
+                         ". Check that 'sluice migrate copy' is running, and that no transaction "
+                         "stays open",
+                         whose, offset, at.end);
         }
         if (code == 0 || !migrate_may_retry(code) || migrate_now_ms(m) >= m->deadline_ms) {
             return code;
@@ -185,6 +199,22 @@ int migrate_await_offset(struct migration *m, struct migrate_topic *t, uint32_t 
             return code;
         }
     }
+}
+
+int migrate_set_offset(struct migration *m, const char *group, const struct rd_partition *to,
+                       char err[ERR_MAX])
+{
+    Sluice__Position start = SLUICE__POSITION__INIT;
+    start.kind = SLUICE__POSITION__KIND__AT_OFFSET;
+    start.shard = (uint32_t)to->partition;
+    start.offset = (uint64_t)to->offset;
+    Sluice__KafkaGroupChange change = SLUICE__KAFKA_GROUP_CHANGE__INIT;
+    change.change = SLUICE__KAFKA_GROUP_CHANGE__CHANGE__RESET;
+    change.group = (char *)group;
+    change.stream = to->topic;
+    change.start = &start;
+    change.metadata = (ProtobufCBinaryData){to->metadata_len, to->metadata};
+    return migrate_request(m, FRAME_KAFKA_GROUP_CHANGE, &change.base, NULL, NULL, err);
 }
 
 int migrate_trim(struct migration *m, const struct migrate_topic *t, uint32_t partition,

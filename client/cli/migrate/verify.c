@@ -219,8 +219,9 @@ static bool compare_slice(struct verification *v, bool finished)
                         copy->stable, source->end);
     }
     uint64_t end = min_u64(copy->stable, source->stable);
-    bool ok = start_side(v, &s[SOURCE], source->start, end) &&
-              start_side(v, &s[COPY], max_u64(source->start, copy->start), end);
+    uint64_t common = max_u64(source->start, copy->start); /* after `finish`, retention applies */
+    bool ok = start_side(v, &s[SOURCE], finished ? common : source->start, end) &&
+              start_side(v, &s[COPY], common, end);
     v->records = 0;
     while (ok && v->keys.n <= KEYS_MAX && min_u64(s[SOURCE].offset, s[COPY].offset) != NO_RECORD) {
         ok = compare_next(v);
@@ -259,7 +260,7 @@ static bool await_copy(struct migration *m, struct migrate_topic *t)
     bool complete = true;
     for (uint32_t p = 0; p < t->source.n_partitions && !t->finished; p++) {
         char err[ERR_MAX];
-        if (migrate_await_offset(m, t, p, t->source.ranges[p].stable, "the source was", err) != 0) {
+        if (migrate_await_offset(m, t, p, t->source.ranges[p].end, "the source was", err) != 0) {
             migrate_report(t, p, "%s", err);
             complete = false;
         }

@@ -196,7 +196,7 @@ static void print_migration_progress(const Sluice__MigrationProgress *p)
 {
     char lag[UNITS_TEXT_MAX], age[UNITS_TEXT_MAX];
     snprintf(lag, sizeof lag, "%" PRIu64, p->lag);
-    units_format_duration(p->contact_age_ms / 1000 * 1000, age);
+    snprintf(age, sizeof age, "%" PRIu64 " s", p->contact_age_ms / 1000);
     printf("copy        %s; lag %s; ", p->stalled ? "STALLED" : "running",
            p->lag_known ? lag : "unknown");
     if (p->stalled_partitions > 0) {
