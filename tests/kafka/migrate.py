@@ -440,7 +440,9 @@ def m13_gaps_and_uncommitted():
     migrate("groups", "gaps", "--group", "gaps-moved")
     for partition, offset in enumerate((3, 2)):
         results(admin.delete_records([TopicPartition("gaps", partition, offset)]))
-    migrate("finish", "gaps", status=1, says="partition 1: group 'gaps-moved' has not committed")
+    moved = "from offset 2 to 3, past offsets without records\nsluice: topic 'gaps', "
+    unread = "partition 1: group 'gaps-moved' has not committed"
+    migrate("finish", "gaps", status=1, says=moved + unread)
     consumer = Consumer(settings(TARGET, group_id="gaps-moved"))
     consumer.commit(offsets=[TopicPartition("gaps", 1, 2)], asynchronous=False)
     migrate("finish", "gaps")

@@ -180,6 +180,12 @@ static bool pass_gap(struct finish_check *f, const char *group,
         .topic = p->stream, .partition = (int32_t)p->partition, .offset = (int64_t)p->end_offset};
     char err[ERR_MAX];
     int code = migrate_set_offset(f->migration, group, &end, err);
+    if (code == 0) {
+        migrate_report(f->topic, p->partition,
+                       "moved group '%s' from offset %" PRId64 " to %" PRIu64
+                       ", past offsets without records",
+                       group, p->offset, p->end_offset);
+    }
     return code == 0 || code == SLUICE_E_IN_USE; /* running members are past the gap */
 }
 
