@@ -7,10 +7,10 @@
 
 enum {
     /* The highest level that this version's nodes support. */
-    FEATURE_LEVEL = 17,
+    FEATURE_LEVEL = 18,
     /* The level of this version's workers (JobTask.features). A worker would ignore the settings
      * of a higher level, so nodes do not give it such a job. */
-    JOB_WORKER_LEVEL = 17,
+    JOB_WORKER_LEVEL = 18,
 };
 
 enum {
@@ -153,6 +153,9 @@ enum {
     JOB_LEVEL_QUERY_REVISION_3 = 17,
     REPLAY_MARK_LEVEL = 17,         /* all workers know client/common/replay_mark.h */
     FEATURE_LEVEL_VIEW_TABLES = 17, /* StreamColumns.table_key */
+
+    FEATURE_LEVEL_DECISIONS = 18, /* a transactional id's item has its earlier decisions */
+    FEATURE_LEVEL_RECOVERY = 18,  /* ClusterRecover */
 };
 
 #endif

@@ -123,6 +123,10 @@
     X(TOPIC_CONFIG, 186, topic_config, topic_config, topic_config_reply, CALL, topic_config, \
       MESSAGE, READS) \
     X(SCHEMA_GET, 188, schema_get, schema_get, schema_reply, CALL, schema_get, MESSAGE, READS) \
+    X(CLUSTER_RECOVER, 200, cluster_recover, cluster_recover, cluster_recover_reply, CALL, \
+      control, MESSAGE, CHANGES) \
+    X(REPLICA_INSPECT, 202, replica_inspect, replica_inspect, replica_inspect_reply, NODES, \
+      control, NONE, READS) \
     X(STORE_CAPTURE, 130, store_capture, store_capture, store_capture_reply, NODES, control, NONE, \
       READS)
 /* clang-format on */

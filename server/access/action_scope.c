@@ -78,6 +78,8 @@ static const struct {
      "See the cluster's nodes, health, settings and object store."},
     {"sluice:GetMetrics", SCOPE_CLUSTER, "`*`",
      "Read a node's metrics, which name the streams of all accounts."},
+    {"sluice:RecoverCluster", SCOPE_CLUSTER, "`*`",
+     "Declare nodes permanently lost, and continue stopped shards from their surviving copies."},
     {"sluice:Rebalance", SCOPE_CLUSTER, "`*`",
      "Start moving replicas and leaders to less loaded nodes."},
     {"sluice:RenewKeys", SCOPE_CLUSTER, "`*`",

@@ -549,6 +549,21 @@ static void rebalance(struct actions *a)
     need(a, ((const Sluice__Rebalance *)a->message)->dry_run ? &look : &move);
 }
 
+/* A preview needs the permission too, because it names the streams and groups of all accounts. */
+static void cluster_recover(struct actions *a)
+{
+    static const struct action_choice recover = {{CLUSTER("sluice:RecoverCluster")}};
+    const Sluice__ClusterRecover *m = (const Sluice__ClusterRecover *)a->message;
+    char nodes[NODES_MAX * 12] = "";
+    for (size_t i = 0, len = 0; i < m->n_nodes && i < NODES_MAX; i++) {
+        len += (size_t)snprintf(nodes + len, sizeof nodes - len, "%s%u", i > 0 ? "," : "",
+                                m->nodes[i]);
+    }
+    detail(a, "%s; lost nodes: %s", m->confirm ? "confirmed" : "preview",
+           nodes[0] != '\0' ? nodes : "none");
+    need(a, &recover);
+}
+
 static void config_list(struct actions *a)
 {
     cluster_status(a);

@@ -45,6 +45,9 @@ struct store_usage {
 /* The callee frees `all`. `error` names a shard that cannot be restored, or is "". */
 typedef void (*store_usage_cb)(void *arg, struct store_usage *all, size_t n, const char *error);
 
+/* The reply is valid during the call. It is NULL if the node is stopping. */
+typedef void (*inspect_done)(void *arg, const Sluice__ReplicaInspectReply *reply);
+
 /* Disk space of a node's journals, in bytes. */
 struct journal_usage {
     uint64_t segments, pool;
@@ -70,6 +73,8 @@ struct controller_options {
     const struct id_table *replicas;         /* group -> struct replica_status, of all lanes */
     /* Orders for a group this node leads (from the controller's leader): on the group's lane; done on lane 0. */
     void (*order)(void *arg, uint64_t group, int kind, uint64_t raft_id, void (*done)(void *darg, int code), void *darg);
+    /* Examines replicas on their lanes, and calls `done` later, exactly once. */
+    void (*inspect)(void *arg, const Sluice__ReplicaInspect *m, inspect_done done, void *done_arg);
     int (*connect)(void *arg, struct env_conn *c, uint32_t node); /* as in peer_client.h */
     struct access *(*access)(void *arg);     /* users and policies by the newest map; borrowed. NULL: there is no map yet */
     bool (*disk_full)(void *arg);            /* this node had better lead nothing */
@@ -119,6 +124,7 @@ struct replica_status {
     uint8_t kafka_producers; /* if closed: enum dedupe_kafka_status */
     const struct replica_heat *heat; /* leader only; NULL: nothing was written lately */
     uint64_t released_bytes; /* of its records that only the object store has */
+    uint64_t first_offset, term_start; /* leader only; as in ReplicaReport */
 };
 
 /* Has a report sent within milliseconds, instead of at the next tick. */

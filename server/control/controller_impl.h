@@ -128,6 +128,10 @@ struct actual_group {
         int kind;
     } awaited;
     uint64_t released_bytes;    /* of the records that only the object store has */
+    struct {                    /* what leaders have reported, for a recovery */
+        uint64_t first, next;   /* offsets */
+        uint64_t term, term_start; /* of the first term that a member is known to have missed */
+    } reached;
 };
 
 struct reconciler {
@@ -309,6 +313,7 @@ struct controller {
     struct reconciler rec;
     struct health_space *space;      /* health/health_space.c; NULL until it is needed */
     struct store_control *store;     /* store_control_impl.h */
+    struct recovery *recovery;       /* recovery/recovery.h; NULL unless one is running */
     struct config_control *config;   /* config/config_leader.c */
     bool closing;
     unsigned closing_left;

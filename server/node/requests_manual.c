@@ -35,6 +35,7 @@ static const struct {
     {FRAME_DIAGNOSTICS, "Get one node's health, settings, metrics and recent log lines"},
     {FRAME_CLUSTER_CHECK, "Check whether the cluster would survive a loss, or nodes can stop"},
     {FRAME_NODE_CHANGE, "Add, drain or remove a node"},
+    {FRAME_CLUSTER_RECOVER, "Declare nodes lost, and continue the shards that have stopped"},
     {FRAME_REBALANCE, "Move replicas and leaders to less loaded nodes"},
     {FRAME_CONFIG_LIST, "List the cluster's settings, and the values in each node's files"},
     {FRAME_QUOTA_CHANGE, "Set or unset quotas"},

@@ -138,6 +138,10 @@ size_t shard_entry_encode(const struct shard_entry *e, uint8_t out[SHARD_ENTRY_M
         transaction_key_encode(&e->transaction, body);
         body[TRANSACTION_KEY_SIZE] = e->commit;
         return SHARD_ENTRY_HEADER + TRANSACTION_KEY_SIZE + (e->kind == SHARD_ENTRY_END);
+    case SHARD_ENTRY_RECOVERED:
+        put_u64(body, e->trim);
+        put_u64(body + 8, e->version);
+        return SHARD_ENTRY_HEADER + 16;
     case SHARD_ENTRY_HANDOVER:
         put_u32(body, e->handover);
         return SHARD_ENTRY_HEADER + 4;
@@ -240,6 +244,10 @@ bool shard_entry_decode(struct shard_entry *e, const uint8_t *data, size_t n)
         }
         e->commit = body[TRANSACTION_KEY_SIZE] == 1;
         return transaction_key_decode(&e->transaction, body);
+    case SHARD_ENTRY_RECOVERED:
+        e->trim = len == 16 ? get_u64(body) : 0;
+        e->version = len == 16 ? get_u64(body + 8) : 0;
+        return len == 16;
     case SHARD_ENTRY_HANDOVER:
         e->handover = len == 4 ? get_u32(body) : 0;
         return len == 4;

@@ -19,6 +19,7 @@
  *   BEGIN    body = transaction | transactional id  level 15: its producer's batches belong to it
  *   END      body = transaction | u8 commit         level 15 (transactions.h)
  *   HANDOVER body = u32 step                        level 16: freezes or thaws (shard_freeze.h)
+ *   RECOVERED body = u64 first | u64 version        level 18: follows a surviving copy's last entry
  *   OPEN     body = identity | settings             the first entry of every shard: who it is; before it no batch is taken
  *   identity = u64 group | 16 stream id | u32 shard | u32 n_parents | u32 parents[2] | u64 created_s | 16 first hash key | 16 last hash key
  *   settings = u64 version | u32 retention_hours | u32 flags (1: limits off, 2: sealed by a KMS key, 4: items) | u32 record_max | u32 producers_max | u64 producer_expiry_ms
@@ -49,10 +50,14 @@ enum shard_entry_kind { SHARD_ENTRY_SETTINGS = 2, SHARD_ENTRY_TRIM = 3, SHARD_EN
                         SHARD_ENTRY_STORED = 11, SHARD_ENTRY_PAGED = 12, SHARD_ENTRY_RELEASE = 13,
                         SHARD_ENTRY_RETRACT = 14, SHARD_ENTRY_RESTORING = 15,
                         SHARD_ENTRY_RESTORED = 16, SHARD_ENTRY_PRODUCERS = 17,
-                        SHARD_ENTRY_BEGIN = 18, SHARD_ENTRY_END = 19, SHARD_ENTRY_HANDOVER = 20 };
+                        SHARD_ENTRY_BEGIN = 18, SHARD_ENTRY_END = 19, SHARD_ENTRY_HANDOVER = 20,
+                        SHARD_ENTRY_RECOVERED = 21 };
 enum { SHARD_ENTRY_HEADER = 16, SHARD_IDENTITY_SIZE = 80, SHARD_SETTINGS_SIZE = 32, SHARD_KEY_SIZE = 16,
        SHARD_ENTRY_MAX = SHARD_ENTRY_HEADER + SHARD_IDENTITY_SIZE + SHARD_SETTINGS_SIZE + SHARD_KEY_SIZE,
        SHARD_PARENTS_MAX = 2, SHARD_CHILDREN_MAX = 2 };
+
+/* The versions of items jump by this at each recovery, past those of lost writes. */
+enum { SHARD_RECOVERY_VERSION_JUMP = 1 << 28 };
 
 struct shard_identity {
     uint64_t group, created_s;
@@ -92,6 +97,7 @@ struct shard_entry {
     struct transaction_key transaction;   /* BEGIN, END */
     bool commit;                          /* END */
     uint32_t handover;                    /* HANDOVER */
+    uint64_t version;                     /* RECOVERED, with `trim`: the least version of new items */
 };
 
 /* For PRODUCERS and BEGIN, the caller appends the page.

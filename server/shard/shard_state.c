@@ -195,6 +195,16 @@ static unsigned end_restore(struct shard_state *s, const struct shard_entry *e)
     return SHARD_EFFECT_RESTORED | SHARD_EFFECT_OPEN | SHARD_EFFECT_SETTINGS | SHARD_EFFECT_RELEASE;
 }
 
+static unsigned mark_recovered(struct shard_state *s, const struct shard_entry *e)
+{
+    s->restored = true;
+    if (s->settings.items) {
+        s->items = s->items != NULL ? s->items : items_new();
+        items_skip_versions(s->items, SHARD_RECOVERY_VERSION_JUMP, e->version);
+    }
+    return trim(s, e->trim);
+}
+
 unsigned shard_state_entry(struct shard_state *s, const struct shard_entry *e)
 {
     advance_time(s, e->time_ms);
@@ -270,6 +280,8 @@ unsigned shard_state_entry(struct shard_state *s, const struct shard_entry *e)
     case SHARD_ENTRY_HANDOVER:
         s->handover = (uint32_t)max_u64(s->handover, e->handover);
         return 0;
+    case SHARD_ENTRY_RECOVERED:
+        return mark_recovered(s, e);
     case SHARD_ENTRY_ITEMS:
         return write_items(s, e);
     case SHARD_ENTRY_FENCE:

@@ -16,7 +16,7 @@
 struct shard_state {
     bool opened, closed;
     bool restoring;                   /* not opened yet, but it takes the batches of a backup */
-    bool restored;                    /* from a backup, so later records may have been lost */
+    bool restored;                    /* from a backup or a lone copy: later records may be lost */
     uint32_t handover;                /* the step of the last HANDOVER entry (shard_freeze.h) */
     struct shard_identity identity;   /* valid once opened */
     struct shard_settings settings;

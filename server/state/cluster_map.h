@@ -35,6 +35,7 @@ struct map_node {
     char kinesis[ADDRESS_TEXT_MAX], admin[ADDRESS_TEXT_MAX];
     char kafka_host[ADDRESS_HOST_MAX]; /* the address of the Kafka listener DEFAULT */
     uint16_t kafka_port;     /* 0: the node lacks that listener */
+    bool lost;               /* declared so by an operator: its disk is fenced, and it drains */
 };
 
 /* A replica as the controller wants it. generation makes the raft id (raft/group.h). `first`: it belongs to the group's first configuration:
@@ -68,6 +69,19 @@ struct shard_origin {
     uint8_t source_id[16];
 };
 
+/* How a shard last continued after it had lost its majority (server/control/recovery/README.md). */
+struct shard_recovery {
+    uint32_t number;           /* counts the shard's recoveries; if it is 0, so is the rest */
+    uint32_t node, generation; /* of the replica that continued; 0: `origin` has the source */
+    bool complete;             /* nothing can have been lost */
+    uint64_t at_ms;
+    uint64_t index, term;      /* the replica keeps its log through `index`, and adds `term` */
+    uint64_t first;            /* the highest trim point that was known */
+    uint64_t confirmed, end;   /* as in RecoveredShard */
+    uint64_t known_end;        /* the highest end that the shard was known to have had */
+    uint64_t last_ms;          /* the time of the copy's last entry */
+};
+
 struct map_stream;
 struct map_shard {
     uint64_t group;          /* Raft group id, never reused */
@@ -88,6 +102,7 @@ struct map_shard {
     bool leader_pinned;        /* an operator chose it, so balancing leaves it alone */
     uint32_t generation;       /* highest generation ever issued for this group */
     struct shard_origin origin;
+    struct shard_recovery recovery;
     /* Valid if the stream has partitions and the shard is not `coming` (map_partitions.h). */
     uint32_t partition;
     uint32_t predecessor;      /* the partition's previous shard, possibly expired; or NO_SHARD */

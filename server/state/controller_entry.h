@@ -107,6 +107,11 @@
  *   PARTITION          has the op WRITE_KEYLESS. That op and ADD pause only merges
  *   SCALE              has the reason MAXIMUM
  *
+ * Feature level 18: recovery (server/control/recovery/README.md).
+ *
+ *   NODE_LOST          u32 node
+ *   SHARD_RECOVER      see recovery_entry.h
+ *
  * Time and random choices ride in the entry; ids of groups and generations are given at apply from counters. */
 #ifndef SLUICE_CONTROLLER_ENTRY_H
 #define SLUICE_CONTROLLER_ENTRY_H
@@ -146,7 +151,8 @@ enum controller_entry_kind {
     CONTROLLER_PARTITION_SPLIT = 107, CONTROLLER_NODE_KAFKA = 108,
     CONTROLLER_STREAM_REPLICAS = 109, CONTROLLER_CONFIG = 110, CONTROLLER_NODE_LISTENERS = 111,
     CONTROLLER_STREAM_EXCESS = 112, CONTROLLER_SHARD_ROLL = 113, CONTROLLER_STREAM_REPLACING = 114,
-    CONTROLLER_ENTRY_LAST = CONTROLLER_STREAM_REPLACING
+    CONTROLLER_NODE_LOST = 115, CONTROLLER_SHARD_RECOVER = 116,
+    CONTROLLER_ENTRY_LAST = CONTROLLER_SHARD_RECOVER
 };
 enum { RECORD_MAX_LEAST = 1 << 20, RECORD_MAX_MOST = 10 << 20, METRICS_ALL = 0x7f, CONSUMERS_PROVISIONED = 20, CONSUMERS_ON_DEMAND = CONSUMERS_MAX, ON_DEMAND_SHARDS = 4,
        RESOURCES_BYTES_MAX = 64 << 20 }; /* the last: tags and policies of a cluster, in all */
@@ -269,6 +275,11 @@ struct controller_entry {
     enum partition_op partition_op; /* PARTITION, with `target` and `time_ms` */
     char creator[CREATOR_SIZE];     /* of a new stream */
     enum storage_excess excess;     /* STREAM_EXCESS */
+    /* SHARD_RECOVER, with `stream_id`, `group`, `replicas` and `placement` */
+    struct shard_recovery recovery;
+    struct tail_place section;      /* in the backup; its length is 0 if that is not used */
+    uint32_t shard_generation;      /* the entry is void if the shard has another one */
+    uint32_t kept_replicas;         /* a bit for each replica, by position, whose log may stay */
 };
 
 /* Appends the encoding. */
@@ -280,6 +291,9 @@ void controller_entry_deinit(struct controller_entry *e);
 /* The least feature level of the cluster with which an entry of this kind may be in its log. */
 static inline unsigned controller_entry_level(enum controller_entry_kind kind)
 {
+    if (kind >= CONTROLLER_NODE_LOST) {
+        return FEATURE_LEVEL_RECOVERY;
+    }
     if (kind >= CONTROLLER_STREAM_REPLACING) {
         return FEATURE_LEVEL_LINEAGE;
     }

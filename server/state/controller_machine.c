@@ -397,6 +397,10 @@ static void dispatch(struct controller_machine *m, const struct controller_entry
     case CONTROLLER_STREAM_REPLACING:
         r->code = machine_stream_replacing(m, e);
         break;
+    case CONTROLLER_NODE_LOST:
+    case CONTROLLER_SHARD_RECOVER:
+        r->code = SLUICE_E_NOT_SUPPORTED;
+        break;
     case CONTROLLER_STREAM_EXCESS:
         r->code = machine_stream_excess(m, e);
         break;
