@@ -250,6 +250,7 @@ struct group {
     uint64_t put_index, put_term, put_request_term, put_kept;
     uint8_t *put_bytes; uint32_t put_len;
     uint64_t put_first, put_next;
+    uint64_t before_put_index, before_put_term; /* where the log ended when the install began */
     bool mute_result;              /* the answer to what is being received is not wanted */
     bool deferring;                /* a request with LINK_DEFERRED is being stored or answered */
     bool pacing;                   /* entries for LINK_PACED are being stored or sent */

@@ -300,6 +300,8 @@ int io_snapshot_put(struct raft_io *io, unsigned keep_entries, struct raft_io_sn
         return 0;
     }
     /* libraft has emptied its log already. */
+    g->before_put_index = group_log_last(&g->log);
+    g->before_put_term = group_log_term(&g->log, g->before_put_index);
     g->gs->log_bytes -= group_log_bytes_to(&g->log, UINT64_MAX) - g->log.base_bytes;
     group_log_reset(&g->log, s->index + 1, s->term);
     g->put_index = s->index;

@@ -10,6 +10,7 @@
 #include "server/control/metrics/metrics.h"
 #include "server/control/placement/node_history.h"
 #include "server/control/reconciler_agenda.h"
+#include "server/control/recovery/recovery.h"
 #include "server/tiering/control/store_control.h"
 
 #include <stdio.h>
@@ -405,6 +406,7 @@ static void on_tick(struct env_timer *t)
     controller_usage_tick(c);
     controller_history_tick(c);
     controller_store_tick(c);
+    recovery_tick(c);
     if (controller_ready(c) && controller_machine_initialized(c->machine)) {
         catch_up_tick(c);
         reconciler_tick(c);
@@ -557,6 +559,7 @@ void controller_close(struct controller *c, void (*done)(void *arg), void *arg)
     calls_close(c);
     c->closing = true;
     controller_store_close(c);
+    recovery_tick(c);
     env_timer_close(&c->tick);
     if (env_timer_init(c->o.env, &c->tick, close_hold) == 0) {
         env_timer_start_ms(&c->tick, 1);

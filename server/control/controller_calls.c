@@ -17,6 +17,7 @@
 #include "server/control/keys/keys.h"
 #include "server/control/metrics/metrics.h"
 #include "server/control/read_freshness.h"
+#include "server/control/recovery/recovery.h"
 #include "server/control/streams/streams.h"
 #include "server/lane/stall.h"
 #include "server/tiering/control/store_control.h"
@@ -610,6 +611,9 @@ void controller_request(struct controller *c, uint8_t kind, uint64_t correlation
         break;
     case FRAME_STORE_CAPTURE:
         controller_store_handle_capture(c, correlation, message, len, reply, arg);
+        break;
+    case FRAME_REPLICA_INSPECT:
+        recovery_handle_inspect(c, correlation, message, len, reply, arg);
         break;
     case FRAME_FORM:
         take_form(c, correlation, message, len, as, reply, arg);

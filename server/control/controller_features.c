@@ -11,6 +11,7 @@
 #include "proto/version.h"
 #include "server/control/config/config.h"
 #include "server/control/config/config_rules.h"
+#include "server/control/recovery/recovery.h"
 
 enum { HEARD_PATIENCE_MS = 3000 }; /* so long after it began to lead a leader expects to be told by nodes that are up */
 
@@ -24,7 +25,8 @@ static const struct map_node *one_below(struct controller *c, unsigned level)
         const struct map_node *n = &map->nodes[i];
         const struct actual_node *a = actual_node(c, n->id);
         unsigned features = n->id == c->self ? controller_features(c) : a != NULL ? a->features : 0;
-        if (n->state != NODE_REMOVED && features < level) {
+        if (n->state != NODE_REMOVED && features < level && !n->lost &&
+            !recovery_declares_node(c, n->id)) {
             return n;
         }
     }

@@ -14,6 +14,7 @@
 #include "server/control/placement/placement.h"
 #include "server/control/reconciler_agenda.h"
 #include "server/control/reconciler_orders.h"
+#include "server/control/recovery/recovery.h"
 #include "server/control/streams/stream_events.h"
 #include "server/control/streams/streams.h"
 
@@ -97,10 +98,11 @@ static uint64_t quota_word(const struct controller *c, const struct replica_stat
 static uintptr_t status_hash(const struct controller *c, const struct replica_status *r)
 {
     bool progress = progress_matters(c, r);
-    uint64_t words[18 + 4 * (REPLICAS_MAX + 2)] = {r->raft_id, r->term, (uint64_t)r->role, r->ready, r->joined, r->lost, progress ? r->last_index : 0, r->opened, r->closed,
+    uint64_t words[20 + 4 * (REPLICAS_MAX + 2)] = {r->raft_id, r->term, (uint64_t)r->role, r->ready, r->joined, r->lost, progress ? r->last_index : 0, r->opened, r->closed,
                                                    r->expired, r->damage, heat_word(c, r), r->changing, r->oversize, size_word(r),
-                                                   quota_word(c, r), r->must_roll, r->long_pass};
-    unsigned n = 18;
+                                                   quota_word(c, r), r->must_roll, r->long_pass,
+                                                   r->first_offset, r->term_start};
+    unsigned n = 20;
     for (unsigned i = 0; i < r->n_peers && i < REPLICAS_MAX + 2; i++) {
         words[n++] = r->peers[i].raft_id;
         words[n++] = (uint64_t)((r->peers[i].voter ? 1 : 0) | (r->peers[i].standby ? 2 : 0) | (r->peers[i].recent ? 4 : 0) | (r->peers[i].behind ? 8 : 0) |
@@ -151,6 +153,8 @@ static void add_replica(struct report *x, const struct replica_status *r)
     m->oversize = r->oversize;
     m->must_roll = r->must_roll;
     m->long_pass = r->long_pass;
+    m->first_offset = r->first_offset;
+    m->term_start = r->term_start;
     m->damage = r->damage;
     m->changing = r->changing;
     if (r->role == GROUP_LEADER && r->heat != NULL) {
@@ -503,6 +507,7 @@ static void take_leader(struct controller *c, struct actual_group *a, uint32_t n
     a->oversize = r->oversize;
     a->must_roll = r->must_roll;
     a->long_pass = r->long_pass;
+    recovery_observe_leader(a, r);
     if (r->closed && !a->closed) {
         a->closed = true;
         a->ended_offset = r->next_offset;

@@ -12,6 +12,7 @@
 #include "server/control/limit_messages.h"
 #include "server/control/placement/placement.h"
 #include "server/control/placement/stream_replicas.h"
+#include "server/control/recovery/recovery.h"
 #include "server/control/streams/streams.h"
 #include "server/state/map/map_migration.h"
 #include "server/state/map/replica_count.h"
@@ -480,6 +481,7 @@ static void lead_node(struct call *call)
     case SLUICE__NODE_CHANGE__KIND__UNDRAIN:
         e.node.state = n != NULL && must_join_again(call->c, n) ? NODE_JOINING : NODE_ALIVE;
         why = n != NULL && n->state != NODE_DRAINING ? "the node is not draining" : NULL;
+        why = n != NULL && n->lost ? "the node was declared lost: only an empty disk can take its ID" : why;
         break;
     case SLUICE__NODE_CHANGE__KIND__REMOVE:
         e.node.state = NODE_REMOVED;
@@ -533,7 +535,8 @@ static void join_applied(struct call *call, const struct controller_result *r)
         address_format(&map->nodes[i].address, addresses[i]);
         nodes[i].id = map->nodes[i].id;
         nodes[i].address = addresses[i];
-        nodes[i].state = (Sluice__NodeInfo__State)map->nodes[i].state;
+        nodes[i].state = map->nodes[i].lost ? SLUICE__NODE_INFO__STATE__DRAINING /* an empty disk may join */
+                                            : (Sluice__NodeInfo__State)map->nodes[i].state;
         nodes[i].incarnation = map->nodes[i].incarnation;
         list[i] = &nodes[i];
     }
@@ -582,7 +585,7 @@ static void lead_form(struct call *call)
         snprintf(e.node.admin, sizeof e.node.admin, "%s", n->admin);
         const struct map_node *known = cluster_map_node(c->map, m->node);
         add = n->state == SLUICE__NODE_INFO__STATE__JOINING && known == NULL; /* one that was removed comes back only when somebody adds it */
-        admitted = known != NULL && known->state != NODE_REMOVED;
+        admitted = known != NULL && (known->lost ? m->blank : known->state != NODE_REMOVED);
     }
     if (m != NULL) {
         sluice__form__free_unpacked(m, NULL);
@@ -603,7 +606,7 @@ static void lead_form(struct call *call)
         call_propose(call, &e, join_added);
     } else if (!admitted) {
         call_error(call, SLUICE_E_NOT_FOUND, "this node is not a member of the cluster");
-    } else if (controller_proposing(c, CONTROLLER_NODE_LIFE)) {
+    } else if (controller_proposing(c, CONTROLLER_NODE_LIFE) || recovery_is_running(c)) {
         call_wait(call); /* a shard may survive either replacement, but not both */
     } else {
         call_propose(call, &e, join_applied);
@@ -669,6 +672,9 @@ void call_lead(struct call *call)
         break;
     case FRAME_FORM:
         lead_form(call);
+        break;
+    case FRAME_CLUSTER_RECOVER:
+        recovery_lead(call);
         break;
     case FRAME_REBALANCE:
         call_rebalance(call);

@@ -181,7 +181,9 @@ static void reconcile_nodes(struct controller *c, const struct cluster_map *map,
         } else if (n->state == NODE_DRAINING) {
             char why[ERR_MAX];
             unsigned left = drain_look(c, map, n->id, why);
-            if (left == 0) {
+            if (left == 0 && n->lost) {
+                propose_state(c, n->id, NODE_REMOVED);
+            } else if (left == 0) {
                 drain_note_empty(c, map, n->id, peers, n_peers);
             } else {
                 reconciler_note(c, "node %u is draining: %u replica%s left%s%s", n->id, left,

@@ -199,6 +199,13 @@ void connection_link_ended(struct connection *c)
 
 /* ---- who calls ---- */
 
+/* The disk of such a node must learn that it is fenced, and an empty one may take its place. */
+static bool is_declared_lost(const struct lane *l, uint32_t node)
+{
+    const struct map_node *n = l->map != NULL ? cluster_map_node(l->map, node) : NULL;
+    return n != NULL && n->lost;
+}
+
 static int by_certificate(struct connection *c, const struct tls_peer *peer, char why[ERR_MAX])
 {
     if (peer->kind == TLS_PEER_NODE) {
@@ -506,6 +513,11 @@ static void hello_peer(struct connection *c, const Sluice__Hello *m, uint64_t co
         c->state = CONNECTION_PEER_CONTROL;
         l->metrics.peer_connections++;
         connection_send_hello_reply(c, correlation);
+        return;
+    }
+    if (removed && is_declared_lost(l, m->node_id) &&
+        lane_node_replaced(l, m->node_id, m->incarnation)) {
+        connection_refuse_replaced(c, correlation);
         return;
     }
     if (removed) {

@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "server/node/node_impl.h"
+#include "server/shard/shard_recovery.h"
 #include "server/shard/shard_walks.h"
 #include "server/state/map/map_streams.h"
 #include "server/tiering/store/store_config.h"
@@ -18,6 +19,9 @@ static bool follow_replica(struct shard *s)
         return false;
     }
     shard_control_step(s);
+    if (shard_recovery_is_due(s)) {
+        shard_stir(s);
+    }
     return true;
 }
 

@@ -6,6 +6,7 @@
 #include <stdlib.h>
 
 #include "proto/util/array.h"
+#include "raft/group_recover.h"
 #include "server/compaction/compactor.h"
 #include "server/node/node_impl.h"
 #include "server/node/node_replicas.h"
@@ -102,6 +103,8 @@ static struct replica_status *make_status(struct shard *s)
     if (s->leading) {
         st->n_peers = group_peers(s->group, st->peers, ARRAY_LEN(st->peers));
         st->changing = group_changing(s->group);
+        st->first_offset = s->state.first;
+        st->term_start = group_missed_term_start(s->group);
         st->long_pass = compaction_has_long_pass(s->lane, s->group_id);
     }
     return st;

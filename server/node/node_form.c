@@ -11,6 +11,7 @@
 #include "server/control/addresses.h"
 #include "server/node/node_config.h"
 #include "server/node/node_impl.h"
+#include "server/node/replica_inspect.h"
 #include "server/node/replica_orders.h"
 #include "server/shard/shard_walks.h"
 #include "sluice.pb-c.h"
@@ -225,7 +226,8 @@ static void open_controller(struct node *n)
         .chronicle = chronicle,
         .caught_up = caught_up, .observe = node_health_fill_report,
         .settings = node_config_settings(n), .config_checked = node_config_receive_check,
-        .store_usage = node_store_gather, .capture = node_capture
+        .store_usage = node_store_gather, .capture = node_capture,
+        .inspect = node_inspect_replicas
     };
     n->phase = NODE_PHASE_RUNNING;
     int rc = controller_open(&n->controller, &o, n->formed.n_first > 0 ? n->formed.first_nodes : NULL, n->formed.n_first);

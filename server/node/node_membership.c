@@ -33,7 +33,8 @@ void node_stop_as_outdated(struct env *env, const char *reason)
 {
     char message[3 * ERR_MAX];
     snprintf(message, sizeof message,
-             "%.255s. If another process has taken over this node ID, leave this one stopped. "
+             "%.255s. If it was declared lost, its data is kept for 'sluiced --salvage'. "
+             "If another process has taken over this node ID, leave this one stopped. "
              "Otherwise, if most nodes are ready, empty this data directory and let the node "
              "rejoin. If most nodes were restored from snapshots, empty nothing: stop all nodes, "
              "run 'sluiced --salvage' for each, and restore a new cluster from the result (see "

@@ -8,6 +8,7 @@
 #include "proto/base.h"
 #include "raft/links_timing.h"
 #include "server/shard/heat.h"
+#include "server/shard/shard_recovery.h"
 #include "server/shard/shard_transactions.h"
 #include "server/shard/shard_walks.h"
 
@@ -101,6 +102,7 @@ static void sink_apply(void *arg, uint64_t index, uint64_t term, const void *dat
     }
     if (e.kind == SHARD_ENTRY_TRIM && s->ready) {
         shard_used_trim(s, first);
+        shard_status_changed(s); /* a recovery applies the trims that were reported */
     }
     if (effects & (SHARD_EFFECT_TRIM | SHARD_EFFECT_RELEASE)) {
         batch_log_trim(s->batches, s->state.manifest.released);
@@ -513,6 +515,7 @@ bool shard_tick(struct shard *s)
         return false;
     }
     shard_watch(s);
+    bool takes_over = shard_recovery_step(s);
     if (!s->caught_up) {
         check_caught_up(s);
     }
@@ -530,5 +533,5 @@ bool shard_tick(struct shard *s)
         s->rate_from_ms = now;
     }
     bool written = s->write_bytes_per_s != 0 || s->written_bytes != s->rate_from_bytes;
-    return !s->caught_up || !STAILQ_EMPTY(&s->queue) || (s->ready && s->control_due) || written || (s->time_ahead && !lane_clock_steady(s->lane));
+    return takes_over || !s->caught_up || !STAILQ_EMPTY(&s->queue) || (s->ready && s->control_due) || written || (s->time_ahead && !lane_clock_steady(s->lane));
 }

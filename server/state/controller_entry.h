@@ -110,7 +110,7 @@
  * Feature level 18: recovery (server/control/recovery/README.md).
  *
  *   NODE_LOST          u32 node
- *   SHARD_RECOVER      see recovery_entry.h
+ *   SHARD_RECOVER      see recovery_record.h
  *
  * Time and random choices ride in the entry; ids of groups and generations are given at apply from counters. */
 #ifndef SLUICE_CONTROLLER_ENTRY_H

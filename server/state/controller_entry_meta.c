@@ -4,6 +4,7 @@
 #include "server/state/map/map_listeners.h"
 
 #include "server/state/map/replica_count.h"
+#include "server/state/restore/recovery_record.h"
 
 static void encode_create_with(const struct controller_entry *e, struct out_buffer *out)
 {
@@ -154,6 +155,12 @@ void controller_entry_meta_encode(const struct controller_entry *e, struct out_b
         out_u8(out, (uint8_t)e->partition_op);
         out_u32(out, e->target);
         out_u64(out, e->time_ms);
+        break;
+    case CONTROLLER_NODE_LOST:
+        out_u32(out, e->node.id);
+        break;
+    case CONTROLLER_SHARD_RECOVER:
+        recovery_entry_encode(e, out);
         break;
     case CONTROLLER_STREAM_REPLACING:
         out_bytes(out, e->stream_id, 16);
@@ -406,6 +413,12 @@ void controller_entry_meta_decode(struct controller_entry *e, struct cursor *c)
         c->bad |= e->partition_op > PARTITION_OP_WRITE_KEYLESS;
         e->target = cursor_u32(c);
         e->time_ms = cursor_u64(c);
+        break;
+    case CONTROLLER_NODE_LOST:
+        e->node.id = cursor_u32(c);
+        break;
+    case CONTROLLER_SHARD_RECOVER:
+        recovery_entry_decode(e, c);
         break;
     case CONTROLLER_STREAM_REPLACING:
         cursor_bytes(c, e->stream_id, 16);

@@ -159,7 +159,8 @@ static void apply_node_state(struct controller_machine *m, const struct controll
         return;
     }
     if ((e->node.state == NODE_JOINING && n->state != NODE_DRAINING) ||
-        (e->node.state == NODE_DEAD && n->state != NODE_ALIVE)) {
+        (e->node.state == NODE_DEAD && n->state != NODE_ALIVE) ||
+        (n->lost && e->node.state != NODE_REMOVED && e->node.state != NODE_DRAINING)) {
         r->code = SLUICE_E_CONFLICT;
         return;
     }
@@ -182,7 +183,7 @@ static void apply_node_state(struct controller_machine *m, const struct controll
 static void apply_node_life(struct controller_machine *m, const struct controller_entry *e, struct controller_result *r)
 {
     struct map_node *n = machine_node(m, e->node.id);
-    if (n == NULL || n->state == NODE_REMOVED) {
+    if (n == NULL || (n->lost ? e->life != LIFE_BLANK : n->state == NODE_REMOVED)) {
         r->code = SLUICE_E_NOT_FOUND;
         return;
     }
@@ -215,6 +216,11 @@ static void apply_node_life(struct controller_machine *m, const struct controlle
         if (e->life == LIFE_BLANK) {
             n->blank_since = e->incarnation;
             machine_renew_replicas(m, n->id);
+        }
+        if (n->lost) { /* an empty disk takes its place */
+            m->nodes_changed = n->state == NODE_REMOVED ? m->index : m->nodes_changed;
+            n->state = n->state == NODE_DRAINING ? NODE_DEAD : NODE_JOINING;
+            n->lost = false;
         }
     }
     node_describe(n, &e->node);
@@ -398,8 +404,10 @@ static void dispatch(struct controller_machine *m, const struct controller_entry
         r->code = machine_stream_replacing(m, e);
         break;
     case CONTROLLER_NODE_LOST:
+        r->code = machine_node_lost(m, e);
+        break;
     case CONTROLLER_SHARD_RECOVER:
-        r->code = SLUICE_E_NOT_SUPPORTED;
+        r->code = machine_shard_recover(m, e);
         break;
     case CONTROLLER_STREAM_EXCESS:
         r->code = machine_stream_excess(m, e);

@@ -91,8 +91,15 @@ void machine_stream_replicas(struct controller_machine *m, const struct controll
 /* Applies REPLICA_OP_DROP or REPLICA_OP_KEEP. Returns 0 or a SLUICE_E_ code. */
 int machine_replica_count_op(const struct controller_machine *m, struct map_shard *s,
                              const struct controller_entry *e);
+/* controller_machine_recover.c: these return 0, or why the entry changes nothing. */
+int machine_node_lost(struct controller_machine *m, const struct controller_entry *e);
+int machine_shard_recover(struct controller_machine *m, const struct controller_entry *e);
+
 /* controller_machine_reshard.c */
 void machine_reshard_begin(struct controller_machine *m, const struct controller_entry *e, struct controller_result *r);
+/* Ends the shard's part in a reshard, for its recovery. This may move the stream's shards. A decided
+ * parent stays in its reshard, which ends when the children have opened. */
+void machine_reshard_release(struct controller_machine *m, struct map_stream *s, uint32_t shard);
 void machine_reshard_target(struct controller_machine *m, const struct controller_entry *e, struct controller_result *r);
 void machine_reshard_step(struct controller_machine *m, const struct controller_entry *e, struct controller_result *r);
 /* The load that the cluster's own splits and merges go by. */

@@ -333,6 +333,20 @@ static int step_opened(const struct controller_machine *m, struct map_stream *s,
     return SLUICE_E_OK;
 }
 
+void machine_reshard_release(struct controller_machine *m, struct map_stream *s, uint32_t shard)
+{
+    const struct map_shard *stopped = cluster_map_shard(s, shard);
+    struct map_reshard *x = reshard_find(s, stopped->reshard);
+    if (x != NULL && !x->decided) {
+        step_undo(m, s, x);
+    } else if (x != NULL && !stopped->closed) { /* its parents have ended, so the children open */
+        for (unsigned i = 0; i < x->n_children; i++) {
+            cluster_map_shard(s, x->children[i])->opened = true;
+        }
+        finish_if_over(m, s, x);
+    }
+}
+
 void machine_reshard_step(struct controller_machine *m, const struct controller_entry *e, struct controller_result *r)
 {
     struct map_stream *s = machine_stream_by_id(m, e->stream_id);

@@ -108,6 +108,7 @@ void machine_usage_stream(struct controller_machine *m, const struct controller_
     case CONTROLLER_CONSUMER_REGISTER:
     case CONTROLLER_CONSUMER_REMOVE:
     case CONTROLLER_RESHARD_STEP:
+    case CONTROLLER_SHARD_RECOVER:
         machine_usage_track(m, e->stream_id);
         break;
     case CONTROLLER_JOB:

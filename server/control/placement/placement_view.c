@@ -65,7 +65,7 @@ static struct planner_node describe_node(const struct controller *c, const struc
                                .member = n->state == NODE_ALIVE || n->state == NODE_DEAD,
                                .draining = n->state == NODE_DRAINING,
                                .up = node_up(c, n->id) && !given_up};
-    out.lost = given_up || down_ms > (out.draining ? DRAINING_LOST_MS : replace_ms);
+    out.lost = n->lost || given_up || down_ms > (out.draining ? DRAINING_LOST_MS : replace_ms);
     out.fit = n->state == NODE_ALIVE && is_fit(c, a);
     out.expected = n->state == NODE_ALIVE && a == NULL && controller_node_alive(c, n->id);
     out.failing = given_up || max_u64(down_ms, unfit_ms) > min_u64(replace_ms, FAILING_MS);

@@ -59,7 +59,8 @@ static bool plan_attempt(const struct controller *c, const struct map_shard *s,
     uint32_t lost = 0;
     for (unsigned i = 0; i < s->n_replicas; i++) {
         const struct map_replica *r = &s->replicas[i];
-        if (lost == 0 && replicas_is_reported_lost(a, r)) {
+        const struct map_node *n = cluster_map_node(c->map, r->node);
+        if (lost == 0 && (replicas_is_reported_lost(a, r) || (n != NULL && n->lost))) {
             lost = r->node;
         } else if (r->leaving) {
             continue;

@@ -2,6 +2,7 @@
 #include "server/state/map/map_partitions.h"
 
 #include "proto/base.h"
+#include "server/state/restore/recovery_record.h"
 #include "server/state/restore/restore_image.h"
 
 const struct map_partition *map_partition(const struct map_stream *s, int64_t number)
@@ -48,7 +49,7 @@ uint64_t map_partition_reported_end(const struct map_stream *s, const struct map
         }
         /* What is not a jump is the offsets of discarded records, which clients have seen. */
         uint64_t last = shard->base + shard->ended_offset;
-        uint64_t discarded = (end - min_u64(end, last)) % RESTORE_OFFSET_JUMP;
+        uint64_t discarded = (end - min_u64(end, last)) % RECOVERY_OFFSET_JUMP;
         if (shard->ended_offset + discarded > 0) {
             return last + discarded;
         }

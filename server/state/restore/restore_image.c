@@ -256,6 +256,7 @@ static void place_shards(struct controller_machine *m, struct map_stream *s,
         shard->generation = 1;
         shard->preferred_leader = nodes[0];
         shard->leader_pinned = false;
+        shard->recovery = (struct shard_recovery){0};
     }
     free(placement);
 }

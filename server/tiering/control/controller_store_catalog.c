@@ -225,3 +225,29 @@ bool store_catalog_needs(struct controller *c, const uint8_t stream_id[16], cons
     return !x->has_state || (shard != NULL ? backup_table_find(t, stream_id, *shard)
                                            : backup_table_find_stream(t, stream_id)) != NULL;
 }
+
+enum store_backup_access store_backup_sections(struct controller *c,
+                                               const struct backup_table **table, char err[ERR_MAX])
+{
+    const Sluice__StoreConfig *m = store_control_config(c);
+    const struct store_rounds *x = &c->store->rounds;
+    *table = NULL;
+    if (m == NULL || !store_config_backs_up(m)) {
+        return STORE_BACKUP_USABLE;
+    }
+    if (m->paused) {
+        err_set(err, "the object store is paused, so the backup is not used; it may have newer "
+                     "copies: 'sluice store resume' includes them");
+        return STORE_BACKUP_PAUSED;
+    }
+    *table = x->loaded ? &x->catalog.table : NULL;
+    const char *failure = x->loaded ? c->store->claim.error : x->error;
+    if (x->loaded && failure[0] == '\0') {
+        return STORE_BACKUP_USABLE;
+    }
+    err_set(err,
+            "the backup may have the newest copies, but cannot be read (%.90s): repair the store, "
+            "or do without it by 'sluice store pause'",
+            failure[0] != '\0' ? failure : "the store is slow");
+    return x->loaded ? STORE_BACKUP_FAILING : STORE_BACKUP_UNREAD;
+}

@@ -38,6 +38,7 @@ static bool is_local(const struct controller_entry *e)
     case CONTROLLER_NODE:
     case CONTROLLER_NODE_STATE:
     case CONTROLLER_NODE_LIFE:
+    case CONTROLLER_NODE_LOST:
     case CONTROLLER_NODE_KAFKA:
     case CONTROLLER_NODE_LISTENERS:
     case CONTROLLER_REPLICA:

@@ -28,6 +28,19 @@ bool store_read_lists_points(const struct call *call);
 /* Returns true if the store needs an operator, and writes a line for the cluster's status. */
 bool store_status_note(struct controller *c, char note[ERR_MAX]);
 
+enum store_backup_access {
+    STORE_BACKUP_USABLE,  /* also if there is no backup */
+    STORE_BACKUP_PAUSED,  /* it must not be used */
+    STORE_BACKUP_UNREAD,  /* this leader does not know the sections yet */
+    STORE_BACKUP_FAILING, /* it knows them, but cannot reach the store */
+};
+struct backup_table;
+/* Points *table to the newest sections of the backup, for this turn, or to NULL. Unless the backup
+ * is usable, `err` explains what the operator of a recovery can do. On the leader. */
+enum store_backup_access store_backup_sections(struct controller *c,
+                                               const struct backup_table **table,
+                                               char err[ERR_MAX]);
+
 /* Returns false if the cluster is frozen, and the final point would lack the entry's effect. */
 bool store_handover_admits_entry(const struct controller *c, const struct controller_entry *e);
 /* Refuses a call with such an entry from the start of a handover, and then returns false. */

@@ -1,0 +1,41 @@
+/* copy_choice.h: decides whether a shard has stopped for good, and which copy continues it. Pure. */
+#ifndef SLUICE_RECOVERY_COPY_CHOICE_H
+#define SLUICE_RECOVERY_COPY_CHOICE_H
+
+#include "server/state/restore/backup_entry.h"
+#include "sluice.pb-c.h"
+
+/* All that is known of a shard without a leader. */
+struct shard_evidence {
+    const struct map_shard *shard;
+    /* By the position of the shard's replicas. NULL: the replica is lost. */
+    const Sluice__ReplicaCopy *copies[REPLICAS_MAX];
+    const struct backup_entry *backup; /* may be NULL */
+    struct {
+        uint64_t term, first, next;
+    } reported; /* by its last known leader; may be zero */
+};
+
+enum copy_verdict {
+    COPY_UNSETTLED,     /* a replica is busy; `node` has it */
+    COPY_CAN_ELECT,     /* the survivors need no help */
+    COPY_NEEDS_RESTART, /* `node` has the newest copy, but only on its disk */
+    COPY_CHOSEN
+};
+
+struct copy_choice {
+    enum copy_verdict verdict;
+    uint32_t node;
+    /* The rest is valid with COPY_CHOSEN, and is as in struct controller_entry. */
+    struct shard_recovery recovery;
+    struct tail_place section;
+    uint32_t kept_replicas;
+    const Sluice__ReplicaCopy *newest; /* of the survivors, even if the backup wins; or NULL */
+    bool is_sole_partner;  /* it was one of two voters, and will continue without any loss */
+    bool may_improve;      /* a survivor is installing a snapshot or repairing its log */
+    uint32_t damaged_node; /* has a copy that cannot be read; or 0 */
+};
+
+struct copy_choice copy_choose(const struct shard_evidence *e);
+
+#endif

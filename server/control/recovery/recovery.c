@@ -1,0 +1,427 @@
+/* The leader's part of a recovery (README.md).
+ *
+ * A run repeats one step: survey the stopped shards, and act on the result. A preview ends with the
+ * first complete survey. A confirmed run declares the nodes, then recovers the shards, and ends
+ * with a survey that finds nothing left to do. It keeps no state that the map lacks, so a new
+ * leader starts again when the client repeats its request. */
+#include "server/control/recovery/recovery.h"
+
+#include <inttypes.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "proto/unpack.h"
+#include "server/control/recovery/report.h"
+#include "server/control/recovery/survey.h"
+#include "server/state/map/map_internal.h"
+#include "server/state/restore/recovery_record.h"
+#include "server/tiering/control/store_control.h"
+
+enum {
+    SURVEY_PAUSE_MS = 200,
+    SETTLE_MS = 5000, /* for what the survivors can repair by themselves */
+    NO_PROGRESS_MS = 30000,
+    RESULT_KEPT_MS = 2000,  /* for a client that is between two attempts */
+    REPLY_MARGIN_MS = 2000, /* a call is told to repeat this long before its deadline */
+    PROPOSALS_MAX = 16
+};
+
+struct recovery {
+    struct survey_request request;
+    bool confirm;
+    bool is_out_of_contact; /* a survey has found no contact with the declared nodes */
+    uint64_t leading_since_ms, progress_ms, next_ms;
+    struct survey *survey;
+    struct copy_choice *choices; /* for the survey's shards, while they are being proposed */
+    size_t next_choice;
+    unsigned proposals;
+    /* The result. */
+    uint64_t finished_ms; /* 0 while it runs */
+    int code;
+    char err[ERR_MAX];
+    Sluice__ClusterRecoverReply *reply;
+};
+
+static void end_survey(struct recovery *x)
+{
+    survey_release(x->survey);
+    x->survey = NULL;
+    free(x->choices);
+    x->choices = NULL;
+}
+
+static void drop_run(struct controller *c)
+{
+    end_survey(c->recovery);
+    sluice__cluster_recover_reply__free_unpacked(c->recovery->reply, NULL);
+    free(c->recovery);
+    c->recovery = NULL;
+}
+
+static void finish_run(struct controller *c, int code, const char *err)
+{
+    struct recovery *x = c->recovery;
+    x->code = code;
+    err_set(x->err, "%s", err);
+    x->finished_ms = controller_now(c);
+    end_survey(x);
+}
+
+/* Starts another survey in a moment. Once the run has been stuck for `limit_ms`, it fails. */
+static void survey_again(struct controller *c, uint64_t limit_ms, const char *obstacle)
+{
+    struct recovery *x = c->recovery;
+    if (controller_now(c) >= x->progress_ms + limit_ms) {
+        finish_run(c, SLUICE_E_REFUSED, obstacle);
+    } else {
+        end_survey(x);
+        x->next_ms = controller_now(c) + SURVEY_PAUSE_MS;
+    }
+}
+
+/* ---- entries ---- */
+
+/* A proposal belongs to one leadership, so the run that it finds is its own, or has just begun. */
+static void on_applied(void *arg, int code, const struct controller_result *r)
+{
+    struct controller *c = arg;
+    struct recovery *x = c->recovery;
+    if (x != NULL && x->proposals > 0) {
+        x->proposals--;
+        x->request.map_version = controller_machine_index(c->machine);
+        x->progress_ms =
+            code == SLUICE_E_OK && r->code == SLUICE_E_OK ? controller_now(c) : x->progress_ms;
+        x->next_ms = 0;
+    }
+}
+
+static bool propose_entry(struct controller *c, struct controller_entry *e)
+{
+    bool proposed = controller_propose(c, e, on_applied, c) == SLUICE_E_OK;
+    c->recovery->proposals += proposed;
+    return proposed;
+}
+
+/* Returns true if all nodes had been declared before the survey. */
+static bool declare_nodes(struct controller *c)
+{
+    struct recovery *x = c->recovery;
+    bool are_declared = true;
+    for (size_t i = 0; i < x->request.n_nodes; i++) {
+        const struct map_node *n = cluster_map_node(x->survey->map, x->request.nodes[i]);
+        struct controller_entry e = {.kind = CONTROLLER_NODE_LOST, .node.id = n->id};
+        if (n->lost || n->state == NODE_REMOVED) {
+            continue;
+        }
+        are_declared = false;
+        if (c->map->level >= FEATURE_LEVEL_RECOVERY && propose_entry(c, &e)) {
+            char reason[ERR_MAX];
+            err_set(reason, "an operator has declared node %" PRIu32 " permanently lost", n->id);
+            controller_audit(c, "sluice:RecoverCluster", "*", reason);
+            log_warn(c->o.log, "declaring a node permanently lost", "lost=%" PRIu32, n->id);
+        }
+    }
+    return are_declared && c->map->level >= FEATURE_LEVEL_RECOVERY;
+}
+
+static void propose_choice(struct controller *c, const struct map_shard *m,
+                           const struct copy_choice *choice)
+{
+    struct controller_entry e = {.kind = CONTROLLER_SHARD_RECOVER,
+                                 .group = m->group,
+                                 .shard_generation = m->generation,
+                                 .kept_replicas = choice->kept_replicas,
+                                 .recovery = choice->recovery,
+                                 .section = choice->section,
+                                 .shards = RECOVERY_PLACEMENTS};
+    memcpy(e.stream_id, m->stream->id, sizeof e.stream_id);
+    if (controller_place_shards(c, m->stream->replicas, &e) && propose_entry(c, &e)) {
+        const struct shard_recovery r = recovery_record_complete(m, &choice->recovery);
+        log_warn(c->o.log, "recovering a shard that has lost its majority",
+                 "stream=%s account=%s shard=%" PRIu32 " source=%s replica=%" PRIu32 " end=%" PRIu64
+                 " complete=%d lost_at_least=%" PRIu64,
+                 m->stream->name, m->stream->account, m->shard,
+                 r.node != 0               ? "replica"
+                 : choice->section.len > 0 ? "backup"
+                                           : "nothing",
+                 r.node, r.end, r.complete, r.known_end - r.end);
+    }
+    free(e.placement);
+}
+
+static void propose_choices(struct controller *c)
+{
+    struct recovery *x = c->recovery;
+    for (; x->next_choice < x->survey->n_shards && x->proposals < PROPOSALS_MAX; x->next_choice++) {
+        if (x->choices[x->next_choice].verdict == COPY_CHOSEN) {
+            propose_choice(c, x->survey->shards[x->next_choice].shard, &x->choices[x->next_choice]);
+        }
+    }
+    if (x->next_choice == x->survey->n_shards && x->proposals == 0) {
+        survey_again(c, NO_PROGRESS_MS,
+                     "the controller does not accept the recovery of a shard: see 'sluice cluster "
+                     "status', and repeat the command");
+    }
+}
+
+/* ---- the result of a survey ---- */
+
+/* Fills in the choices. Returns 0, or for how long the obstacle in `err` is worth waiting. */
+static uint64_t choose_copies(struct controller *c, char err[ERR_MAX])
+{
+    struct recovery *x = c->recovery;
+    const struct survey *survey = x->survey;
+    const struct backup_table *backup = NULL;
+    enum store_backup_access access = store_backup_sections(c, &backup, err);
+    bool is_settling = controller_now(c) < x->progress_ms + SETTLE_MS;
+    x->choices = xcalloc(survey->n_shards + 1, sizeof *x->choices);
+    x->next_choice = 0;
+    for (size_t i = 0; i < survey->n_shards; i++) {
+        struct shard_evidence *e = &survey->shards[i];
+        const struct map_shard *m = e->shard;
+        char title[STREAM_TITLE_MAX];
+        e->backup = backup != NULL ? backup_table_find(backup, m->stream->id, m->shard) : NULL;
+        const struct copy_choice *choice = &x->choices[i];
+        x->choices[i] = copy_choose(e);
+        if (choice->verdict == COPY_UNSETTLED) {
+            err_set(err,
+                    "the replica of shard %" PRIu32 " of %s on node %" PRIu32 " keeps changing, or "
+                    "cannot store anything: check that node's log, and repeat the command",
+                    m->shard, map_stream_title(survey->map, m->stream, title), choice->node);
+            return NO_PROGRESS_MS;
+        }
+        if (choice->verdict == COPY_NEEDS_RESTART) {
+            err_set(err,
+                    "node %" PRIu32 " has the newest copy of shard %" PRIu32 " of %s, but was "
+                    "replacing it with one from a lost node: restart node %" PRIu32
+                    ", and repeat the command",
+                    choice->node, m->shard, map_stream_title(survey->map, m->stream, title),
+                    choice->node);
+            return SETTLE_MS;
+        }
+        if (choice->verdict != COPY_CHOSEN) {
+            continue;
+        }
+        if (access == STORE_BACKUP_UNREAD ||
+            (access == STORE_BACKUP_FAILING && choice->section.len > 0) ||
+            (is_settling && (choice->may_improve || (x->confirm && choice->is_sole_partner)))) {
+            return NO_PROGRESS_MS;
+        }
+    }
+    return 0;
+}
+
+static void finish_with_report(struct controller *c)
+{
+    struct recovery *x = c->recovery;
+    const struct backup_table *unused;
+    char note[ERR_MAX], title[STREAM_TITLE_MAX];
+    x->reply = recovery_report_new();
+    x->reply->now_ms = controller_time(c);
+    if (store_backup_sections(c, &unused, note) == STORE_BACKUP_PAUSED) {
+        recovery_report_note(x->reply, note);
+    }
+    for (size_t i = x->survey->n_shards; i-- > 0;) {
+        const struct map_shard *m = x->survey->shards[i].shard;
+        const struct copy_choice *choice = &x->choices[i];
+        if (choice->verdict == COPY_CHOSEN) {
+            recovery_report_add(x->reply, x->survey->map, m, choice);
+        }
+        if (choice->verdict == COPY_CHOSEN && choice->damaged_node != 0) {
+            err_set(note,
+                    "node %" PRIu32 " has a damaged copy of shard %" PRIu32 " of %s, which will be "
+                    "deleted: to keep its readable part, salvage that node first",
+                    choice->damaged_node, m->shard,
+                    map_stream_title(x->survey->map, m->stream, title));
+            recovery_report_note(x->reply, note);
+        }
+    }
+    recovery_report_finish(x->reply, x->survey->map);
+    finish_run(c, SLUICE_E_OK, "");
+}
+
+static bool has_chosen_copies(const struct recovery *x)
+{
+    for (size_t i = 0; i < x->survey->n_shards; i++) {
+        if (x->choices[i].verdict == COPY_CHOSEN) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* Whatever refuses a preview also refuses a confirmed run, before it declares anything. The copies
+ * are chosen again afterward, when no declared node can change them (V1). */
+static void act_on_survey(struct controller *c)
+{
+    struct recovery *x = c->recovery;
+    char err[ERR_MAX] = "";
+    uint64_t wait_ms = choose_copies(c, err);
+    bool is_only_settling = wait_ms != 0 && err[0] == '\0';
+    x->is_out_of_contact = wait_ms == 0 || is_only_settling;
+    if (x->confirm && x->is_out_of_contact && !declare_nodes(c)) {
+        survey_again(c, NO_PROGRESS_MS,
+                     "the controller does not accept the declaration: see 'sluice cluster "
+                     "status', and repeat the command");
+    } else if (wait_ms != 0) {
+        survey_again(c, wait_ms, err);
+    } else if (x->confirm && has_chosen_copies(x)) {
+        propose_choices(c);
+    } else {
+        finish_with_report(c);
+    }
+}
+
+/* ---- the run ---- */
+
+/* Returns 0, or an error code and `err`. With NOT_READY, the reports are still arriving. */
+static int check_survivors(struct controller *c, char err[ERR_MAX])
+{
+    const struct cluster_map *map = controller_fresh_map(c);
+    if (controller_level_withheld(c, FEATURE_LEVEL_RECOVERY, err, ERR_MAX)) {
+        return SLUICE_E_NOT_SUPPORTED;
+    }
+    for (const struct map_node *n = map->nodes; n < map->nodes + map->n_nodes; n++) {
+        const struct actual_node *a = actual_node(c, n->id);
+        if (n->state == NODE_REMOVED || survey_declares(&c->recovery->request, n)) {
+            continue;
+        }
+        if (node_up(c, n->id) ? a == NULL || !a->complete
+                              : node_down_ms(c, n->id) < c->settings->silence_ms + REPORT_LATE_MS) {
+            return err_code(SLUICE_E_NOT_READY, err, "node %" PRIu32 " has not reported", n->id);
+        }
+        if (map->level < FEATURE_LEVEL_RECOVERY &&
+            (a == NULL || a->features < FEATURE_LEVEL_RECOVERY)) {
+            return err_code(SLUICE_E_NOT_SUPPORTED, err,
+                            "node %" PRIu32 " is down or runs a version without this command: "
+                            "upgrade and start all nodes that are not lost",
+                            n->id);
+        }
+    }
+    return SLUICE_E_OK;
+}
+
+static void start_survey(struct controller *c)
+{
+    char err[ERR_MAX];
+    int code = check_survivors(c, err);
+    if (code == SLUICE_E_NOT_READY) {
+        survey_again(c, NO_PROGRESS_MS, err);
+    } else if (code != SLUICE_E_OK) {
+        finish_run(c, code, err);
+    } else {
+        c->recovery->survey = survey_start(c, &c->recovery->request);
+    }
+}
+
+void recovery_tick(struct controller *c)
+{
+    struct recovery *x = c->recovery;
+    if (x == NULL) {
+        return;
+    }
+    uint64_t now = controller_now(c);
+    if (c->closing || !controller_ready(c) || x->leading_since_ms != c->leading_since_ms ||
+        (x->finished_ms != 0 && now >= x->finished_ms + RESULT_KEPT_MS)) {
+        drop_run(c);
+    } else if (x->choices != NULL) {
+        propose_choices(c);
+    } else if (x->survey == NULL) {
+        if (x->finished_ms == 0 && x->proposals == 0 && now >= x->next_ms) {
+            start_survey(c);
+        }
+    } else if (x->survey->status == SURVEY_CONTACT) {
+        finish_run(c, SLUICE_E_IN_USE, x->survey->err);
+    } else if (x->survey->status == SURVEY_DONE) {
+        act_on_survey(c);
+    } else if (x->survey->pending == 0) {
+        survey_again(c, x->survey->status == SURVEY_NODE_DOWN ? SETTLE_MS : NO_PROGRESS_MS,
+                     x->survey->err);
+    }
+}
+
+bool recovery_is_running(const struct controller *c)
+{
+    return c->recovery != NULL && c->recovery->confirm && c->recovery->finished_ms == 0;
+}
+
+bool recovery_declares_node(const struct controller *c, uint32_t node)
+{
+    return recovery_is_running(c) && c->recovery->is_out_of_contact &&
+           survey_declares(&c->recovery->request, cluster_map_node(c->map, node));
+}
+
+/* ---- the request ---- */
+
+/* Lists the nodes in the map's order, so that equal requests are recognized. */
+static int read_request(struct call *call, struct recovery *out)
+{
+    struct controller *c = call->c;
+    const struct cluster_map *map = controller_fresh_map(c);
+    Sluice__ClusterRecover *m =
+        sluice__cluster_recover__unpack(unpack_memory(), call->len, call->message);
+    if (m == NULL) {
+        return err_code(SLUICE_E_PROTOCOL, call->reason, "malformed ClusterRecover");
+    }
+    int code = SLUICE_E_OK;
+    bool is_listed[NODES_MAX] = {false};
+    for (size_t i = 0; i < m->n_nodes && code == SLUICE_E_OK; i++) {
+        const struct map_node *n = cluster_map_node(map, m->nodes[i]);
+        if (n == NULL) {
+            code = err_code(SLUICE_E_NOT_FOUND, call->reason, "the cluster has no node %" PRIu32,
+                            m->nodes[i]);
+        } else if (n->id == c->self) {
+            code = err_code(SLUICE_E_IN_USE, call->reason,
+                            "node %" PRIu32 " is running, and leads the controller", n->id);
+        } else {
+            is_listed[n - map->nodes] = true;
+        }
+    }
+    for (unsigned i = 0; i < map->n_nodes; i++) {
+        if (is_listed[i]) {
+            out->request.nodes[out->request.n_nodes++] = map->nodes[i].id;
+        }
+    }
+    out->confirm = m->confirm;
+    out->request.with_names = !m->confirm;
+    out->request.map_version = map->version;
+    out->leading_since_ms = c->leading_since_ms;
+    out->progress_ms = controller_now(c);
+    sluice__cluster_recover__free_unpacked(m, NULL);
+    return code;
+}
+
+static bool is_same_request(const struct recovery *a, const struct recovery *b)
+{
+    return a->confirm == b->confirm &&
+           memcmp(a->request.nodes, b->request.nodes, sizeof a->request.nodes) == 0;
+}
+
+void recovery_lead(struct call *call)
+{
+    struct controller *c = call->c;
+    struct recovery wanted = {0};
+    int code = read_request(call, &wanted);
+    if (code != SLUICE_E_OK) {
+        call_error(call, code, call->reason);
+        return;
+    }
+    if (c->recovery == NULL) {
+        c->recovery = memcpy(xmalloc(sizeof wanted), &wanted, sizeof wanted);
+    }
+    const struct recovery *x = c->recovery;
+    if (x->finished_ms != 0 && is_same_request(x, &wanted)) {
+        if (x->code == SLUICE_E_OK) {
+            call_answer(call, FRAME_CLUSTER_RECOVER_REPLY, x->reply);
+        } else {
+            call_error(call, x->code, x->err);
+        }
+        drop_run(c);
+    } else if (controller_now(c) + REPLY_MARGIN_MS + CALL_FORWARD_MORE_MS >= call->deadline_ms) {
+        call_error(call, SLUICE_E_BUSY,
+                   is_same_request(x, &wanted) ? "the recovery is running: repeat the request"
+                                               : "another recovery is running");
+    } else {
+        call_wait(call);
+    }
+}

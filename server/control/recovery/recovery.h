@@ -1,0 +1,22 @@
+/* recovery.h: CLUSTER_RECOVER, which continues shards that have lost their majority (README.md). */
+#ifndef SLUICE_CONTROL_RECOVERY_H
+#define SLUICE_CONTROL_RECOVERY_H
+
+#include "server/control/controller_impl.h"
+
+/* Handles CLUSTER_RECOVER on the leader. */
+void recovery_lead(struct call *call);
+/* Continues a recovery, and abandons it if this node no longer leads or is closing. */
+void recovery_tick(struct controller *c);
+/* Returns true while a confirmed recovery is running. */
+bool recovery_is_running(const struct controller *c);
+/* Returns true if that recovery has found the node out of contact, and is about to declare it. */
+bool recovery_declares_node(const struct controller *c, uint32_t node);
+
+/* Remembers from a leader's report what a recovery would need if that leader were lost. */
+void recovery_observe_leader(struct actual_group *a, const Sluice__ReplicaReport *r);
+/* Serves REPLICA_INSPECT, on any node. */
+void recovery_handle_inspect(struct controller *c, uint64_t correlation, const void *message,
+                             size_t len, control_reply reply, void *arg);
+
+#endif

@@ -1,0 +1,186 @@
+/* The entries of an operator's recovery (server/control/recovery/README.md): NODE_LOST and
+ * SHARD_RECOVER. */
+#include "server/state/controller_machine_impl.h"
+
+#include <string.h>
+
+#include "proto/base.h"
+#include "proto/error.h"
+#include "proto/internal_stream.h"
+#include "server/shard/dedupe.h"
+#include "server/state/map/map_migration.h"
+#include "server/state/map/partition_chains.h"
+#include "server/state/restore/recovery_record.h"
+
+int machine_node_lost(struct controller_machine *m, const struct controller_entry *e)
+{
+    struct map_node *n = machine_node(m, e->node.id);
+    if (n == NULL || n->state == NODE_REMOVED) {
+        return SLUICE_E_NOT_FOUND;
+    }
+    if (!n->lost) {
+        n->lost = true;
+        n->state = NODE_DRAINING;
+        n->incarnation += BLANK_LIFE_JUMP; /* past any that the disk has begun unseen (V1) */
+        m->lives[n - m->nodes] = LIFE_KEPT;
+    }
+    return SLUICE_E_OK;
+}
+
+static bool is_on_lost_node(const struct controller_machine *m, const struct map_replica *r)
+{
+    const struct map_node *n = machine_node(m, r->node);
+    return n == NULL || n->lost;
+}
+
+/* Returns false if the shard has changed since the leader examined it. */
+static bool plan_still_fits(const struct controller_machine *m, const struct map_shard *shard,
+                            const struct controller_entry *e)
+{
+    const struct shard_recovery *plan = &e->recovery;
+    const struct map_replica *source = cluster_map_replica(shard, plan->node);
+    if (shard->generation != e->shard_generation || shard->coming || !machine_placement_ok(m, e)) {
+        return false;
+    }
+    return plan->node == 0 ||
+           (source != NULL && source->generation == plan->generation &&
+            !is_on_lost_node(m, source) && (!shard->ended || plan->end <= shard->ended_offset));
+}
+
+/* ---- the shard's replicas ---- */
+
+/* The other survivors join the source. They keep their logs if they can, in case it is lost too. */
+static void keep_survivors(const struct controller_machine *m, struct map_shard *shard,
+                           const struct controller_entry *e)
+{
+    unsigned n = 0;
+    shard->generation++;
+    for (unsigned i = 0; i < shard->n_replicas; i++) {
+        struct map_replica r = {.node = shard->replicas[i].node,
+                                .generation = shard->replicas[i].generation};
+        r.joining = r.node != e->recovery.node;
+        if (r.joining && (e->kept_replicas >> i & 1) == 0) {
+            r.generation = ++shard->generation;
+        }
+        if (!is_on_lost_node(m, &r)) {
+            shard->replicas[n++] = r;
+        }
+    }
+    memset(shard->replicas + n, 0, (shard->n_replicas - n) * sizeof *shard->replicas);
+    shard->n_replicas = n;
+    shard->preferred_leader = e->recovery.node;
+    shard->leader_pinned = false;
+}
+
+static void found_group(struct controller_machine *m, struct map_shard *shard,
+                        const uint32_t *nodes, unsigned n)
+{
+    memset(shard->replicas, 0, sizeof shard->replicas);
+    for (unsigned i = 0; i < n; i++) {
+        shard->replicas[i] = (struct map_replica){.node = nodes[i], .generation = 1, .first = true};
+    }
+    shard->group = m->next_group++;
+    shard->n_replicas = n;
+    shard->generation = 1;
+    shard->preferred_leader = nodes[0];
+    shard->leader_pinned = false;
+}
+
+/* A shard whose restore had not finished starts it again. */
+static void set_origin(struct map_shard *shard, const struct controller_entry *e)
+{
+    struct shard_origin *o = &shard->origin;
+    bool is_repeated = o->restored && e->section.len > 0 &&
+                       memcmp(&o->section, &e->section, sizeof e->section) == 0;
+    if (!is_repeated) {
+        *o = (struct shard_origin){.restored = true,
+                                   .section = e->section,
+                                   .end = e->recovery.end,
+                                   .captured_ms = e->recovery.last_ms,
+                                   .expiry_delay_ms = o->expiry_delay_ms};
+    }
+}
+
+/* ---- the shard's end ---- */
+
+/* A migration's offsets are those of its source, which has the lost records to copy again. */
+static bool continues_in_child(const struct map_stream *s)
+{
+    const struct internal_kind *kind = internal_stream_find(s->name, NULL);
+    return kind != NULL ? kind->restore == INTERNAL_RESTORE_NEW_SHARDS
+                        : !map_stream_is_migrating(s);
+}
+
+static void add_child(struct controller_machine *m, struct map_stream *s, uint32_t number,
+                      const struct controller_entry *e)
+{
+    s->shards = xrealloc(s->shards, (s->n_shards + 1) * sizeof *s->shards);
+    struct map_shard *parent = cluster_map_shard(s, number), *child = &s->shards[s->n_shards];
+    *child = (struct map_shard){.shard = s->next_shard++,
+                                .first = parent->first,
+                                .last = parent->last,
+                                .parents = {number},
+                                .n_parents = 1,
+                                .opened = true,
+                                .created_s = max_u64(machine_numbers_s(m), parent->created_s + 1)};
+    found_group(m, child, e->placement, e->replicas);
+    parent->closed = true;
+    parent->children[0] = child->shard;
+    parent->n_children = 1;
+    s->n_shards++;
+    m->n_shards++;
+    partition_chains_attach(s, child, m->index);
+}
+
+/* The successor's base passes every offset that a lost record can have had (V5). */
+static void end_shard(const struct controller_machine *m, struct map_stream *s,
+                      struct map_shard *shard)
+{
+    const struct shard_recovery *r = &shard->recovery;
+    if (!shard->ended) {
+        shard->ended = true;
+        shard->ended_ms = max_u64(m->time_ms, r->last_ms);
+        shard->ended_offset = r->end + RECOVERY_OFFSET_JUMP;
+        partition_chains_end(s, shard);
+    }
+    shard->ended_offset = r->end;
+    if (!r->complete && s->n_partitions > 0) {
+        shard->kafka_producers = DEDUPE_KAFKA_FORGOTTEN; /* their last sequences may be lost */
+    }
+}
+
+int machine_shard_recover(struct controller_machine *m, const struct controller_entry *e)
+{
+    struct map_stream *s = machine_stream_by_id(m, e->stream_id);
+    struct map_shard *shard = id_table_get(&m->groups, e->group);
+    if (s == NULL || s->status == STREAM_DELETING || shard == NULL || shard->stream != s) {
+        return SLUICE_E_NOT_FOUND;
+    }
+    if (!plan_still_fits(m, shard, e)) {
+        return SLUICE_E_CONFLICT;
+    }
+    uint32_t number = shard->shard;
+    bool is_unopened = recovery_precedes_opening(shard);
+    shard->recovery = recovery_record_complete(shard, &e->recovery);
+    shard->recovery.at_ms = m->time_ms;
+    if (e->recovery.node != 0) {
+        keep_survivors(m, shard, e);
+    } else {
+        id_table_take(&m->groups, shard->group);
+        found_group(m, shard, e->placement + e->replicas, e->replicas);
+    }
+    if (e->recovery.node == 0 && !is_unopened) {
+        set_origin(shard, e);
+    }
+    if (!is_unopened) {
+        machine_reshard_release(m, s, number);
+        if (!cluster_map_shard(s, number)->closed && continues_in_child(s)) {
+            add_child(m, s, number, e);
+        }
+        if (cluster_map_shard(s, number)->closed) {
+            end_shard(m, s, cluster_map_shard(s, number));
+        }
+    }
+    machine_index_shards(m, s);
+    return SLUICE_E_OK;
+}
