@@ -128,10 +128,9 @@ struct actual_group {
         int kind;
     } awaited;
     uint64_t released_bytes;    /* of the records that only the object store has */
-    struct {                    /* what leaders have reported, for a recovery */
-        uint64_t first, next;   /* offsets */
-        uint64_t term, term_start; /* of the first term that a member is known to have missed */
-    } reached;
+    struct {
+        uint64_t term, first, next, void_term, void_index;
+    } reached;                  /* recovery/shard_reach.h */
 };
 
 struct reconciler {
@@ -307,6 +306,7 @@ struct controller {
         char note[NOTE_LEN];
     } replacement;                 /* why the latest empty disk must wait (replacement.h) */
     struct id_table actual;          /* group -> struct actual_group */
+    struct id_table reached;         /* group -> Sluice__ShardReach, of earlier leaderships */
     uint64_t report_serial;
     struct usage_telling usage;
     struct chronicle_telling chronicle;

@@ -416,6 +416,7 @@ static void forget_groups(struct controller *c)
 void reports_lead(struct controller *c)
 {
     orders_drop_queued(c);
+    recovery_keep_reports(c);
     forget_groups(c);
     memset(c->actual_nodes, 0, sizeof c->actual_nodes);
     c->n_actual_nodes = 0;
@@ -439,6 +440,7 @@ void reports_close(struct controller *c)
     forget_groups(c);
     stream_events_forget(&c->rec.events);
     placement_close(c);
+    recovery_free_reports(c);
     controller_leaders_close(c);
     id_table_deinit(&c->unreported);
     id_table_deinit(&c->sent);

@@ -163,6 +163,10 @@
       "Bytes that were read from the object store to check their content.") \
     X(restore_lost_records_total, "restore_lost_records_total", "counter", \
       "Records that a restore could not bring back because their objects are missing or damaged.") \
+    X(shards_recovered_total, "shards_recovered_total", "counter", \
+      "Shards that `sluice cluster recover` has continued while this node led the controller.") \
+    X(recovery_lost_records_total, "recovery_lost_records_total", "counter", \
+      "Records that those shards are known to have lost. They may have lost more.") \
     X(restore_copied_bytes_total, "restore_copied_bytes_total", "counter", \
       "Bytes of records that restores have copied into new streams.") \
     X(backup_missed_records_total, "backup_missed_records_total", "counter", \

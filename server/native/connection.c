@@ -78,7 +78,7 @@ void connection_refuse(struct connection *c, int code, uint64_t correlation, con
     Sluice__Error e = SLUICE__ERROR__INIT;
     e.code = (uint32_t)code;
     e.message = (char *)(uintptr_t)(why != NULL ? why : sluice_error_text(code));
-    e.removed = c->peer_node != 0 && lane_node_removed(l, c->peer_node);
+    e.removed = c->peer_node != 0 && code != SLUICE_E_OLDER_COPY && lane_node_removed(l, c->peer_node);
     size_t n = 0;
     void *frame = frame_encode(FRAME_ERROR, correlation, &e, 0, &n);
     connection_send_frame(c, frame, n, true);

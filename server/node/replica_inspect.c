@@ -37,7 +37,6 @@ static void describe_log(struct shard *s, const struct map_shard *m, const Sluic
     out->kept_term = kept.term;
     out->kept_index = kept.index;
     out->opened = state.opened;
-    out->closed = state.closed;
     out->next_offset = state.next;
     out->log_time_ms = state.time_ms;
     out->confirmed_offset = s->state.next;
@@ -67,15 +66,14 @@ static bool describe_replica(struct lane *l, const Sluice__ReplicaQuery *q,
         return true;
     }
     out->damaged = group_damage(s->group, &index) != GROUP_SOUND;
-    bool is_installing = group_is_installing(s->group) && group_leader(s->group) == 0;
-    out->busy = !out->damaged && !is_installing && !group_is_at_rest(s->group);
+    out->installing = group_is_installing(s->group) && group_leader(s->group) == 0;
+    out->busy = !out->damaged && !out->installing && !group_is_at_rest(s->group);
     if (!out->busy && !out->damaged) {
         const struct group_log_end last = group_own_log_end(s->group);
         out->current_term = group_term(s->group);
         out->last_term = last.term;
         out->last_index = last.index;
-        out->closed = is_installing;
-        if (!is_installing) {
+        if (!out->installing) {
             describe_log(s, m, q, out);
         }
     }

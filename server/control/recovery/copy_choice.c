@@ -7,11 +7,6 @@
 /* The new term passes those of the elections that no survivor has seen. */
 enum { TERM_JUMP = 1 << 20 };
 
-static bool is_installing(const Sluice__ReplicaCopy *c)
-{
-    return c->closed && !c->opened;
-}
-
 static bool is_older(uint64_t term, uint64_t index, uint64_t other_term, uint64_t other_index)
 {
     return term != other_term ? term < other_term : index < other_index;
@@ -23,7 +18,7 @@ static bool would_vote_for(const struct shard_evidence *e, uint64_t raft_id,
     for (unsigned i = 0; i < e->shard->n_replicas; i++) {
         const Sluice__ReplicaCopy *c = e->copies[i];
         if (c != NULL && c->raft_id == raft_id) {
-            return !c->damaged && !is_installing(c) &&
+            return !c->damaged && !c->installing &&
                    !is_older(candidate->last_term, candidate->last_index, c->last_term,
                              c->last_index);
         }
@@ -54,12 +49,16 @@ static bool survivors_can_elect(const struct shard_evidence *e)
 }
 
 /* Only a restart shows how much of an installing replica's log is void, so all of it counts. */
+static bool ends_before(const Sluice__ReplicaCopy *c, uint64_t term, uint64_t index)
+{
+    return c->installing ? is_older(c->last_term, c->last_index, term, index)
+                         : is_older(c->kept_term, c->kept_index, term, index);
+}
+
 static bool precedes(const Sluice__ReplicaCopy *a, const Sluice__ReplicaCopy *b)
 {
-    return is_older(is_installing(a) ? a->last_term : a->kept_term,
-                    is_installing(a) ? a->last_index : a->kept_index,
-                    is_installing(b) ? b->last_term : b->kept_term,
-                    is_installing(b) ? b->last_index : b->kept_index);
+    return b->installing ? ends_before(a, b->last_term, b->last_index)
+                         : ends_before(a, b->kept_term, b->kept_index);
 }
 
 /* A copy that has not opened has nothing to keep. */
@@ -68,9 +67,9 @@ static const Sluice__ReplicaCopy *find_newest(const struct shard_evidence *e)
     const Sluice__ReplicaCopy *newest = NULL;
     for (unsigned i = 0; i < e->shard->n_replicas; i++) {
         const Sluice__ReplicaCopy *c = e->copies[i];
-        bool has_log = c != NULL && (is_installing(c) ? c->last_index > 1 : c->opened);
+        bool has_log = c != NULL && (c->installing ? c->last_index > 1 : c->opened);
         if (has_log && (newest == NULL || precedes(newest, c) ||
-                        (!precedes(c, newest) && is_installing(newest)))) {
+                        (!precedes(c, newest) && newest->installing))) {
             newest = c;
         }
     }
@@ -81,15 +80,13 @@ static const Sluice__ReplicaCopy *find_newest(const struct shard_evidence *e)
  * A log that is at least as new by Raft's rule therefore has all of the section (V4). */
 static bool backup_is_newer(const struct backup_entry *b, const Sluice__ReplicaCopy *c)
 {
-    return c == NULL ||
-           (is_installing(c) ? is_older(c->last_term, c->last_index, b->term, b->index)
-                             : is_older(c->kept_term, c->kept_index, b->term, b->index));
+    return c == NULL || ends_before(c, b->term, b->index);
 }
 
 /* Another survivor may keep its log if the source has all that it knows to be committed. */
 static bool may_keep_log(const Sluice__ReplicaCopy *c, const Sluice__ReplicaCopy *source)
 {
-    return c != NULL && !c->damaged && !is_installing(c) && c->commit_index <= source->kept_index &&
+    return c != NULL && !c->damaged && !c->installing && c->commit_index <= source->kept_index &&
            (c->kept_term == source->kept_term || c->commit_index <= source->commit_index);
 }
 
@@ -114,11 +111,8 @@ static void choose_replica(const struct shard_evidence *e, const struct backup_e
         out->kept_replicas |= (uint32_t)may_keep_log(e->copies[i], source) << i;
     }
     r->term += TERM_JUMP;
-    out->is_sole_partner = e->shard->n_replicas == 2 && source->n_voters == 2;
-    for (unsigned i = 0; i < e->shard->n_replicas; i++) {
-        const struct map_replica *m = &e->shard->replicas[i];
-        out->is_sole_partner &= m->node != r->node || !(m->joining || m->leaving || m->doubtful);
-    }
+    const struct map_replica *m = cluster_map_replica(e->shard, r->node);
+    out->is_one_of_two = source->n_voters == 2 && !m->joining && !m->leaving && !m->doubtful;
 }
 
 static void choose_section(struct tail_place section, uint64_t end, uint64_t captured_ms,
@@ -138,7 +132,7 @@ struct copy_choice copy_choose(const struct shard_evidence *e)
         if (c != NULL && c->busy) {
             return (struct copy_choice){.verdict = COPY_UNSETTLED, .node = m->replicas[i].node};
         }
-        out.may_improve |= c != NULL && (c->damaged || is_installing(c));
+        out.may_improve |= c != NULL && (c->damaged || c->installing);
         out.damaged_node = c != NULL && c->damaged ? m->replicas[i].node : out.damaged_node;
     }
     if (survivors_can_elect(e)) {
@@ -148,11 +142,14 @@ struct copy_choice copy_choose(const struct shard_evidence *e)
         e->backup != NULL && e->backup->group == m->group && e->backup->section.len > 0 ? e->backup
                                                                                         : NULL;
     out.newest = find_newest(e);
-    out.recovery.first = max_u64(e->reported.first, backup != NULL ? backup->first : 0);
-    out.recovery.known_end = e->reported.next;
+    out.recovery.first = backup != NULL ? backup->first : 0;
+    if (e->reported.term >= m->recovery.term) { /* otherwise its offsets may have been reused */
+        out.recovery.first = max_u64(out.recovery.first, e->reported.first);
+        out.recovery.known_end = e->reported.next;
+    }
     if (backup != NULL && backup_is_newer(backup, out.newest)) {
         choose_section(backup->section, backup->end, backup->captured_ms, &out);
-    } else if (out.newest != NULL && is_installing(out.newest)) {
+    } else if (out.newest != NULL && out.newest->installing) {
         out.verdict = COPY_NEEDS_RESTART;
         out.node = raft_id_node(out.newest->raft_id);
     } else if (out.newest != NULL) {

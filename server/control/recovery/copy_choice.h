@@ -11,9 +11,7 @@ struct shard_evidence {
     /* By the position of the shard's replicas. NULL: the replica is lost. */
     const Sluice__ReplicaCopy *copies[REPLICAS_MAX];
     const struct backup_entry *backup; /* may be NULL */
-    struct {
-        uint64_t term, first, next;
-    } reported; /* by its last known leader; may be zero */
+    Sluice__ShardReach reported;
 };
 
 enum copy_verdict {
@@ -31,7 +29,7 @@ struct copy_choice {
     struct tail_place section;
     uint32_t kept_replicas;
     const Sluice__ReplicaCopy *newest; /* of the survivors, even if the backup wins; or NULL */
-    bool is_sole_partner;  /* it was one of two voters, and will continue without any loss */
+    bool is_one_of_two;                /* voters, so it may be able to continue without any loss */
     bool may_improve;      /* a survivor is installing a snapshot or repairing its log */
     uint32_t damaged_node; /* has a copy that cannot be read; or 0 */
 };

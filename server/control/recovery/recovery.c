@@ -13,13 +13,15 @@
 #include "proto/unpack.h"
 #include "server/control/recovery/report.h"
 #include "server/control/recovery/survey.h"
+#include "server/lane/lane.h"
 #include "server/state/map/map_internal.h"
 #include "server/state/restore/recovery_record.h"
 #include "server/tiering/control/store_control.h"
 
 enum {
     SURVEY_PAUSE_MS = 200,
-    SETTLE_MS = 5000, /* for what the survivors can repair by themselves */
+    SETTLE_MS = 5000,   /* for what the survivors can repair by themselves */
+    PARTNER_MS = 15000, /* for one of two voters to continue by itself */
     NO_PROGRESS_MS = 30000,
     RESULT_KEPT_MS = 2000,  /* for a client that is between two attempts */
     REPLY_MARGIN_MS = 2000, /* a call is told to repeat this long before its deadline */
@@ -137,6 +139,9 @@ static void propose_choice(struct controller *c, const struct map_shard *m,
     memcpy(e.stream_id, m->stream->id, sizeof e.stream_id);
     if (controller_place_shards(c, m->stream->replicas, &e) && propose_entry(c, &e)) {
         const struct shard_recovery r = recovery_record_complete(m, &choice->recovery);
+        struct lane_metrics *metrics = &c->o.node->lanes[0]->metrics;
+        metrics->shards_recovered_total++;
+        metrics->recovery_lost_records_total += r.known_end - r.end;
         log_warn(c->o.log, "recovering a shard that has lost its majority",
                  "stream=%s account=%s shard=%" PRIu32 " source=%s replica=%" PRIu32 " end=%" PRIu64
                  " complete=%d lost_at_least=%" PRIu64,
@@ -167,13 +172,13 @@ static void propose_choices(struct controller *c)
 /* ---- the result of a survey ---- */
 
 /* Fills in the choices. Returns 0, or for how long the obstacle in `err` is worth waiting. */
-static uint64_t choose_copies(struct controller *c, char err[ERR_MAX])
+static uint64_t choose_copies(struct controller *c, bool *is_settling, char err[ERR_MAX])
 {
     struct recovery *x = c->recovery;
     const struct survey *survey = x->survey;
     const struct backup_table *backup = NULL;
     enum store_backup_access access = store_backup_sections(c, &backup, err);
-    bool is_settling = controller_now(c) < x->progress_ms + SETTLE_MS;
+    uint64_t waited_ms = controller_now(c) - x->progress_ms;
     x->choices = xcalloc(survey->n_shards + 1, sizeof *x->choices);
     x->next_choice = 0;
     for (size_t i = 0; i < survey->n_shards; i++) {
@@ -203,10 +208,11 @@ static uint64_t choose_copies(struct controller *c, char err[ERR_MAX])
             continue;
         }
         if (access == STORE_BACKUP_UNREAD ||
-            (access == STORE_BACKUP_FAILING && choice->section.len > 0) ||
-            (is_settling && (choice->may_improve || (x->confirm && choice->is_sole_partner)))) {
+            (access == STORE_BACKUP_FAILING && choice->section.len > 0)) {
             return NO_PROGRESS_MS;
         }
+        *is_settling |= (choice->may_improve && waited_ms < SETTLE_MS) ||
+                        (choice->is_one_of_two && x->confirm && waited_ms < PARTNER_MS);
     }
     return 0;
 }
@@ -256,15 +262,15 @@ static void act_on_survey(struct controller *c)
 {
     struct recovery *x = c->recovery;
     char err[ERR_MAX] = "";
-    uint64_t wait_ms = choose_copies(c, err);
-    bool is_only_settling = wait_ms != 0 && err[0] == '\0';
-    x->is_out_of_contact = wait_ms == 0 || is_only_settling;
-    if (x->confirm && x->is_out_of_contact && !declare_nodes(c)) {
+    bool is_settling = false;
+    uint64_t wait_ms = choose_copies(c, &is_settling, err);
+    x->is_out_of_contact = wait_ms == 0;
+    if (wait_ms != 0) {
+        survey_again(c, wait_ms, err);
+    } else if ((x->confirm && !declare_nodes(c)) || is_settling) {
         survey_again(c, NO_PROGRESS_MS,
                      "the controller does not accept the declaration: see 'sluice cluster "
                      "status', and repeat the command");
-    } else if (wait_ms != 0) {
-        survey_again(c, wait_ms, err);
     } else if (x->confirm && has_chosen_copies(x)) {
         propose_choices(c);
     } else {

@@ -15,6 +15,9 @@ bool recovery_declares_node(const struct controller *c, uint32_t node);
 
 /* Remembers from a leader's report what a recovery would need if that leader were lost. */
 void recovery_observe_leader(struct actual_group *a, const Sluice__ReplicaReport *r);
+/* Keeps that beyond the leadership whose reports are about to be forgotten. */
+void recovery_keep_reports(struct controller *c);
+void recovery_free_reports(struct controller *c);
 /* Serves REPLICA_INSPECT, on any node. */
 void recovery_handle_inspect(struct controller *c, uint64_t correlation, const void *message,
                              size_t len, control_reply reply, void *arg);

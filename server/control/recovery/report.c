@@ -69,7 +69,7 @@ void recovery_report_add(Sluice__ClusterRecoverReply *reply, const struct cluste
                          const struct map_shard *m, const struct copy_choice *choice)
 {
     struct shard_recovery r = recovery_record_complete(m, &choice->recovery);
-    r.complete |= choice->is_sole_partner;
+    r.complete |= choice->is_one_of_two && m->n_replicas == 2;
     reply->stopped_count++;
     Sluice__RecoveredShard *row = add_row(reply, map, m, &r, choice->section.len > 0);
     const Sluice__ReplicaCopy *copy = choice->newest;

@@ -8,6 +8,7 @@
 #include "proto/unpack.h"
 #include "proto/util/array.h"
 #include "server/control/recovery/recovery.h"
+#include "server/control/recovery/shard_reach.h"
 #include "server/state/map/map_internal.h"
 
 enum { QUERIES_PER_REQUEST = 64, INSPECT_TIMEOUT_MS = 10000 };
@@ -63,20 +64,6 @@ void survey_release(struct survey *x)
 
 /* ---- the shards ---- */
 
-/* The earliest term that a voter has missed shows best where that voter's log became void. */
-void recovery_observe_leader(struct actual_group *a, const Sluice__ReplicaReport *r)
-{
-    if (!r->ready) {
-        return;
-    }
-    a->reached.first = r->first_offset;
-    a->reached.next = r->next_offset;
-    if (r->term_start == 0 || a->reached.term_start == 0) {
-        a->reached.term = r->term_start != 0 ? r->term : 0;
-        a->reached.term_start = r->term_start;
-    }
-}
-
 /* A leader notices only after a moment that its majority is lost. */
 static bool is_led_by_survivors(const struct survey *x, const struct map_shard *m)
 {
@@ -117,15 +104,9 @@ static void find_shards(struct survey *x)
             if (m->coming || is_led_by_survivors(x, m)) {
                 continue;
             }
-            const struct actual_group *a = actual_group(x->c, m->group);
-            struct shard_evidence e = {.shard = m};
-            if (a != NULL) {
-                e.reported.term = a->term;
-                e.reported.first = a->reached.first;
-                e.reported.next = a->reached.next;
-            }
             ARRAY_GROW(x->shards, x->n_shards, capacity, QUERIES_PER_REQUEST);
-            x->shards[x->n_shards++] = e;
+            x->shards[x->n_shards++] =
+                (struct shard_evidence){.shard = m, .reported = shard_reach_get(x->c, m->group)};
             check_holders(x, m);
         }
     }
@@ -152,6 +133,20 @@ static void take_copies(struct survey *x, const Sluice__ReplicaInspectReply *rep
     }
 }
 
+/* Returns true if the replicas must be examined again, because more of their entries are void. */
+static bool take_reach(struct survey *x, const Sluice__ReplicaInspectReply *reply)
+{
+    bool is_outdated = false;
+    for (size_t i = 0; i < reply->n_reached; i++) {
+        struct shard_evidence *e = id_table_get(&x->by_group, reply->reached[i]->group);
+        if (e != NULL) {
+            is_outdated |= shard_reach_merge(x->c, reply->reached[i]);
+            e->reported = shard_reach_get(x->c, e->shard->group);
+        }
+    }
+    return is_outdated;
+}
+
 /* A contact is the most important finding, so it replaces any other. */
 static void take_reply(struct survey_node *n, Sluice__ReplicaInspectReply *reply)
 {
@@ -160,6 +155,7 @@ static void take_reply(struct survey_node *n, Sluice__ReplicaInspectReply *reply
         ARRAY_GROW(n->replies, n->n_replies, n->capacity, 4);
         n->replies[n->n_replies++] = reply;
         take_copies(x, reply);
+        x->is_outdated |= take_reach(x, reply);
     }
     if (reply != NULL && reply->n_contacts > 0) {
         x->status = SURVEY_CONTACT;
@@ -189,7 +185,8 @@ static void on_reply(struct survey_node *n, const void *message, size_t len)
     if (--x->pending == 0 && x->is_released) {
         free_survey(x);
     } else if (x->pending == 0 && x->status == SURVEY_RUNNING) {
-        x->status = SURVEY_DONE;
+        x->status = x->is_outdated ? SURVEY_INCOMPLETE : SURVEY_DONE;
+        err_set(x->err, "the nodes' reports keep changing");
     }
     controller_async_done(c);
 }
@@ -216,21 +213,24 @@ static void query_node(struct survey_node *n)
     struct survey *x = n->survey;
     struct controller *c = x->c;
     Sluice__ReplicaQuery queries[QUERIES_PER_REQUEST], *list[QUERIES_PER_REQUEST];
+    uint64_t groups[QUERIES_PER_REQUEST];
     Sluice__ReplicaInspect m = SLUICE__REPLICA_INSPECT__INIT;
     m.lost_nodes = x->request.nodes;
     m.n_lost_nodes = x->request.n_nodes;
     m.replicas = list;
-    for (; n->next_shard < x->n_shards && m.n_replicas < QUERIES_PER_REQUEST; n->next_shard++) {
+    m.groups = groups;
+    for (; n->next_shard < x->n_shards && m.n_groups < QUERIES_PER_REQUEST; n->next_shard++) {
         const struct map_shard *shard = x->shards[n->next_shard].shard;
         const struct map_replica *r = cluster_map_replica(shard, n->id);
-        const struct actual_group *a = actual_group(c, shard->group);
+        const Sluice__ShardReach *reported = &x->shards[n->next_shard].reported;
+        groups[m.n_groups++] = shard->group;
         if (r != NULL) {
             Sluice__ReplicaQuery *q = list[m.n_replicas] = &queries[m.n_replicas];
             sluice__replica_query__init(q);
             q->group = shard->group;
             q->raft_id = raft_id_make(r->node, r->generation);
-            q->void_term = a != NULL ? a->reached.term : 0;
-            q->void_index = a != NULL ? a->reached.term_start : 0;
+            q->void_term = reported->void_term;
+            q->void_index = reported->void_index;
             q->with_names = x->request.with_names;
             m.n_replicas++;
         }
@@ -271,6 +271,8 @@ struct inspect_call {
     uint64_t correlation;
     control_reply reply;
     void *arg;
+    Sluice__ShardReach reached[QUERIES_PER_REQUEST];
+    size_t n_reached;
 };
 
 static void send_inspection(const struct inspect_call *call, const Sluice__ReplicaInspectReply *m)
@@ -288,23 +290,36 @@ static void send_inspection(const struct inspect_call *call, const Sluice__Repli
 
 static void on_inspected(void *arg, const Sluice__ReplicaInspectReply *m)
 {
-    struct inspect_call call = *(struct inspect_call *)arg;
-    free(arg);
-    send_inspection(&call, m);
-    controller_async_done(call.c);
+    struct inspect_call *call = arg;
+    struct controller *c = call->c;
+    Sluice__ShardReach *list[QUERIES_PER_REQUEST];
+    Sluice__ReplicaInspectReply whole = SLUICE__REPLICA_INSPECT_REPLY__INIT;
+    whole = m != NULL ? *m : whole;
+    whole.reached = list;
+    for (; whole.n_reached < call->n_reached; whole.n_reached++) {
+        list[whole.n_reached] = &call->reached[whole.n_reached];
+    }
+    send_inspection(call, m != NULL ? &whole : NULL);
+    free(call);
+    controller_async_done(c);
 }
 
 void recovery_handle_inspect(struct controller *c, uint64_t correlation, const void *message,
                              size_t len, control_reply reply, void *arg)
 {
-    const struct inspect_call call = {
-        .c = c, .correlation = correlation, .reply = reply, .arg = arg};
+    struct inspect_call *call = xmalloc(sizeof *call);
+    *call = (struct inspect_call){.c = c, .correlation = correlation, .reply = reply, .arg = arg};
     Sluice__ReplicaInspect *m = sluice__replica_inspect__unpack(unpack_memory(), len, message);
-    if (m == NULL || m->n_replicas > QUERIES_PER_REQUEST || c->closing) {
-        send_inspection(&call, NULL);
+    if (m == NULL || max_u64(m->n_replicas, m->n_groups) > QUERIES_PER_REQUEST || c->closing) {
+        send_inspection(call, NULL);
+        free(call);
     } else {
+        for (size_t i = 0; i < m->n_groups; i++) {
+            call->reached[call->n_reached] = shard_reach_get(c, m->groups[i]);
+            call->n_reached += call->reached[call->n_reached].term != 0;
+        }
         c->async++;
-        c->o.inspect(c->o.arg, m, on_inspected, memcpy(xmalloc(sizeof call), &call, sizeof call));
+        c->o.inspect(c->o.arg, m, on_inspected, call);
     }
     sluice__replica_inspect__free_unpacked(m, NULL);
 }

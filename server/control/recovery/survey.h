@@ -34,7 +34,7 @@ struct survey {
     struct id_table by_group;
     struct survey_node *nodes;
     unsigned pending;
-    bool is_released;
+    bool is_outdated, is_released;
 };
 
 /* Returns a survey, whose status the caller polls. */

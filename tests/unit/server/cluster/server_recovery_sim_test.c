@@ -257,7 +257,7 @@ SEEDED(a_declared_node_exits_and_an_empty_disk_takes_its_place, 2)
     node_up(w, node);
     RUN_UNTIL(w, w->nodes[node].exits > 0)
     CHECK(w->nodes[node].exit_code == ENV_EXIT_IDENTITY);
-    CHECK(strstr(w->nodes[node].why, "--salvage") != NULL);
+    CHECK(strstr(w->nodes[node].why, "declared lost") != NULL);
     CHECK(change_node(w, SLUICE__NODE_CHANGE__KIND__UNDRAIN, node) == SLUICE_E_INVALID);
 
     char reason[ERR_MAX];
