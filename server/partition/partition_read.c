@@ -8,6 +8,7 @@
 
 #include "server/partition/partition_offsets.h"
 #include "server/state/map/map_migration.h"
+#include "server/state/restore/recovery_record.h"
 #include "server/state/restore/restore_image.h"
 
 enum { EXTRA_STEPS_MAX = 8 }; /* in addition to two for each shard */
@@ -87,8 +88,8 @@ static bool is_in_restore_gap(const struct partition_read *read, uint64_t start)
         gap = base - RESTORE_OFFSET_JUMP *
                          min_u64(numbers / RESTORE_SHARD_JUMP, base / RESTORE_OFFSET_JUMP);
     }
-    /* Earlier restores with no record after them have added whole jumps. */
-    return read->offset >= gap || (gap < base && (gap - read->offset) % RESTORE_OFFSET_JUMP == 0);
+    /* Recoveries, and earlier restores, with no record after them have added whole jumps. */
+    return read->offset >= gap || (gap - read->offset) % RECOVERY_OFFSET_JUMP == 0;
 }
 
 /* A start that is a multiple of a restore's jump has no deleted records before it. Groups read such
