@@ -7,6 +7,7 @@
 #include <stdlib.h>
 
 #include "client/lib/client_impl.h"
+#include "client/lib/stopped.h"
 #include "proto/error_reason.h"
 
 enum { WAIT_MIN_MS = 5, WAIT_BASE_MS = 20, WAIT_CAP_MS = 250, LEADERLESS_MS = 4000 };
@@ -161,6 +162,10 @@ static void call_answered(struct request *r, const struct answer *a)
     /* A node takes 3 s to say so. One more attempt that runs out of time would make an outcome that is sure by now unknown. */
     if (a->code == SLUICE_E_NO_CONTROLLER && !k->maybe && k->deadline_ns < client_now_ns(k->client) + LEADERLESS_MS * 1000000ull) {
         call_fail(k, a->code, a->message, a->hint);
+        return;
+    }
+    if (k->stream != NULL && stopped_shard_ends_retries(k->stream, k->shard, k->attempts)) {
+        call_fail(k, k->maybe ? SLUICE_E_UNKNOWN_OUTCOME : SLUICE_E_NOT_READY, STOPPED_MESSAGE, "");
         return;
     }
     k->client->stats.retries++;

@@ -148,12 +148,14 @@ int sluice_client_open(struct env *env, const struct sluice_client_options *opti
 }
 
 int client_open_in_node(struct env *env, const struct sluice_client_options *options, bool front,
-                        client_connect_fn connect, struct sluice_client **out)
+                        client_connect_fn connect, client_stopped_fn is_stopped,
+                        struct sluice_client **out)
 {
     int code = sluice_client_open(env, options, out);
     if (code == 0) {
         (*out)->front = front;
         (*out)->connect = connect;
+        (*out)->is_stopped = is_stopped;
         (*out)->builtin_timeouts = true;
     }
     return code;

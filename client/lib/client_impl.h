@@ -319,6 +319,7 @@ struct sluice_client {
     struct sluice_client_options options; /* strings owned; tls: a reference, also if ca was given; NULL: plain text */
     bool front;        /* see client_open_in_node() */
     client_connect_fn connect; /* may be NULL */
+    client_stopped_fn is_stopped; /* may be NULL */
     bool jobs;         /* its connections are shared by jobs (job_client.h) */
     /* The client whose nodes, connections and clock this one uses: itself, unless it shares them. */
     struct sluice_client *owner;

@@ -27,10 +27,13 @@ void blob_release(struct blob *b);
  * options. `node` is 0 if it is not known yet. */
 typedef int (*client_connect_fn)(void *user, struct env_conn *conn, uint32_t node,
                                  const struct address *at);
+/* Returns true if the shard is known to lack a majority (stopped.h). It gets the same `user`. */
+typedef bool (*client_stopped_fn)(void *user, const uint8_t stream_id[16], uint32_t shard);
 /* Opens a client inside a node. With `front`, its connections give up the node's permissions
  * (Hello.front). */
 int client_open_in_node(struct env *env, const struct sluice_client_options *options, bool front,
-                        client_connect_fn connect, struct sluice_client **out);
+                        client_connect_fn connect, client_stopped_fn is_stopped,
+                        struct sluice_client **out);
 
 int client_call_for(struct sluice_client *c, struct blob *prefix, enum frame_kind kind,
                     const ProtobufCMessage *message, const struct sluice_call_options *o,

@@ -5,6 +5,7 @@
 #include <stdlib.h>
 
 #include "client/lib/client_impl.h"
+#include "client/lib/stopped.h"
 #include "client/lib/zone.h"
 #include "proto/error_reason.h"
 
@@ -290,6 +291,8 @@ static void fetch_answered(struct request *q, const struct answer *a)
         fetch_again(f, a);
     } else if (sluice_error_retry(a->code) == SLUICE_RETRY_NEVER) {
         fetch_fail(f, a->code, a->message, 0);
+    } else if (stopped_shard_ends_retries(f->stream, f->shard, f->failures + 1)) {
+        fetch_fail(f, SLUICE_E_NOT_READY, STOPPED_MESSAGE, 0);
     } else {
         fetch_again(f, a);
     }

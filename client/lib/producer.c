@@ -8,6 +8,7 @@
 
 #include "client/lib/partitions.h"
 #include "client/lib/producer_impl.h"
+#include "client/lib/stopped.h"
 #include "proto/internal_stream.h"
 #include "proto/util/lower_bound.h"
 
@@ -552,7 +553,9 @@ static void producer_task(struct env_task *t)
         struct queue *q = LIST_FIRST(&p->dirty);
         LIST_REMOVE(q, others_dirty);
         q->dirty = false;
-        queue_pump(q);
+        if (!stopped_queue_fail(q)) {
+            queue_pump(q);
+        }
         if (p->closing) {
             return;
         }

@@ -66,6 +66,7 @@ struct queue {
     uint64_t timeouts_from_ns; /* as in the producer; advances by the time spent on transfers */
     uint64_t credited_ns;      /* the end of the last transfer that has advanced it */
     uint64_t acked_offset; /* after the last record that the shard acknowledged */
+    uint64_t leaderless_ns; /* when a batch last failed for lack of a leader; 0 after a success */
     bool abandoned;        /* QUEUE_CLOSED by a restore, although the map may list it */
     struct target target;
     struct node *node; /* where the SENT ones are; kept while there are any */

@@ -10,6 +10,7 @@
 #include <stdlib.h>
 
 #include "client/lib/producer_impl.h"
+#include "client/lib/stopped.h"
 
 enum {
     LOAD_MIN_MS = 10,
@@ -281,8 +282,12 @@ static void head_again(struct queue *q, const struct answer *a)
     struct sluice_producer *p = q->p;
     enum sluice_retry retry = sluice_error_retry(a->code);
     if (head_is_late(q, env_now_ns(p->client->env))) {
+        stopped_queue_note_timeout(q, a->code);
         queue_fail_head(q, b->maybe ? SLUICE_E_TIMEOUT : a->code,
                         b->maybe ? SLUICE_UNKNOWN : SLUICE_REJECTED, a->message);
+        return;
+    }
+    if (stopped_queue_fail_again(q, a)) {
         return;
     }
     /* What stands behind a head that surely was not taken was not taken either. */
@@ -413,6 +418,7 @@ static void batch_done(struct out_batch *b, const struct answer *a)
     q->at_lane = lane;
     q->moving = q->node != NULL && node_via(q->node, lane) != q->via;
     q->failures = 0;
+    q->leaderless_ns = 0;
     q->probing = false;
     queue_room_learn(q, b);
     target_learn(&q->target, q->p->stream, q->shard, q->node, NULL);
@@ -497,6 +503,9 @@ void queue_fail_head(struct queue *q, int code, enum sluice_outcome outcome, con
 void queue_check(struct queue *q, uint64_t now)
 {
     struct sluice_producer *p = q->p;
+    if (stopped_queue_fail(q)) {
+        return;
+    }
     bool failed = false, stopped = false;
     while (q->head != NULL && (stopped || head_is_late(q, now))) {
         struct out_batch *b = q->head;
@@ -524,6 +533,7 @@ void queue_check(struct queue *q, uint64_t now)
         } else {
             nodes_out_of_reach(p->client, why + at, sizeof why - at);
         }
+        stopped_queue_note_timeout(q, code);
         queue_fail_head(q, code, unknown ? SLUICE_UNKNOWN : SLUICE_REJECTED,
                         why[strlen(why) - 1] == ' ' ? "delivery timed out" : why);
         if (p->closing || p->error != 0) {

@@ -3,6 +3,7 @@
  * A record is assigned a hash key in its shard's range once, and keeps it on every retry. It is
  * therefore stored only once, and after a split it goes to the child that covers the key. */
 #include "client/lib/producer_impl.h"
+#include "client/lib/stopped.h"
 
 void sluice_producer_next_shard(struct sluice_producer *p)
 {
@@ -35,7 +36,9 @@ int producer_turn(struct sluice_producer *p, const struct sluice_record *r,
         uint32_t tried = 0;
         do {
             p->turn = (p->turn + 1) % p->n_queues;
-        } while (++tried < p->n_queues && queue_is_blocked(p->queues[p->turn]));
+        } while (++tried < p->n_queues &&
+                 (queue_is_blocked(p->queues[p->turn]) ||
+                  stopped_shard_is_known(p->stream, p->queues[p->turn]->shard)));
         p->turn_over = false;
     }
     if (p->turn + 1 < p->n_queues) {

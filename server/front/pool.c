@@ -8,9 +8,8 @@
 #include "raft/links_paths.h"
 #include "server/front/front_impl.h"
 #include "server/front/pipe.h"
+#include "server/lane/stopped_shards.h"
 #include "server/lane/upcalls.h"
-
-enum { UNREACHABLE_AFTER_MS = 2000 };
 
 /* ---- connections ---- */
 
@@ -56,11 +55,15 @@ static int connect_node(void *lane, struct env_conn *conn, uint32_t node, const 
     }
     /* While the controller has no leader, a shard map may keep naming a leader that is cut off.
      * Requests must not wait for a connection to it each time. */
-    if (l->groups == NULL || l->closing ||
-        links_down_ms(groups_links(l->groups), node) >= UNREACHABLE_AFTER_MS) {
+    if (l->groups == NULL || l->closing || lane_node_is_down(l, node)) {
         return -EHOSTUNREACH;
     }
     return links_connect(groups_links(l->groups), conn, node);
+}
+
+static bool is_shard_stopped(void *lane, const uint8_t stream_id[16], uint32_t shard)
+{
+    return lane_shard_is_stopped(lane, front_find_shard(lane, stream_id, shard));
 }
 
 static int open_connections(struct lane *l, bool for_node, struct sluice_client **out)
@@ -71,7 +74,7 @@ static int open_connections(struct lane *l, bool for_node, struct sluice_client 
                                             .in_order = true,
                                             .tls = l->node->tls,
                                             .user = l};
-    int code = client_open_in_node(l->env, &o, !for_node, connect_node, out);
+    int code = client_open_in_node(l->env, &o, !for_node, connect_node, is_shard_stopped, out);
     free(list);
     if (code == 0) {
         sluice_client_set_zone(*out, lane_get_zone(l));

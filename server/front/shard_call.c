@@ -6,6 +6,7 @@
 #include "proto/unpack.h"
 #include "proto/util/backoff.h"
 #include "server/front/front_impl.h"
+#include "server/lane/stopped_shards.h"
 
 enum { REDIRECTS_MAX = 3, TRANSIT_CHECK_MS = 500, PAUSE_FIRST_MS = 20, PAUSE_MAX_MS = 200 };
 
@@ -190,7 +191,9 @@ static void remote_replied(const struct client_attempt_result *r, void *user)
 static void send_remote(struct front_shard_call *call, uint32_t node)
 {
     struct front_client *c = call->client;
-    int code = front_client_connect(c);
+    /* The connection to a node that has lost power remains open until a request times out. */
+    int code =
+        lane_node_is_down(c->scope->lane, node) ? SLUICE_E_NO_CONNECTION : front_client_connect(c);
     if (code != 0) {
         fail_call(call, code, false, NULL);
         return;

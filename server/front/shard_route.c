@@ -7,8 +7,8 @@
 
 enum { HINT_LIFETIME_MS = 2000 };
 
-static const struct map_shard *find_in_map(const struct lane *l, const uint8_t stream_id[16],
-                                           uint32_t shard)
+const struct map_shard *front_find_shard(const struct lane *l, const uint8_t stream_id[16],
+                                         uint32_t shard)
 {
     const struct map_stream *s =
         l->map != NULL ? cluster_map_stream_by_id(l->map, stream_id) : NULL;
@@ -19,7 +19,7 @@ uint32_t front_router_leader(const struct front_router *r, const uint8_t stream_
                              uint32_t shard)
 {
     struct lane *l = r->lane;
-    const struct map_shard *s = find_in_map(l, stream_id, shard);
+    const struct map_shard *s = front_find_shard(l, stream_id, shard);
     if (s == NULL) {
         return 0;
     }
@@ -39,7 +39,7 @@ uint32_t front_find_replica_in_zone(const struct lane *l, const uint8_t stream_i
 {
     const char *zone = lane_get_zone(l);
     const struct map_shard *s =
-        zone[0] != '\0' && l->groups != NULL ? find_in_map(l, stream_id, shard) : NULL;
+        zone[0] != '\0' && l->groups != NULL ? front_find_shard(l, stream_id, shard) : NULL;
     for (unsigned i = 0; s != NULL && i < s->n_replicas; i++) {
         const struct map_node *node = cluster_map_node(l->map, s->replicas[i].node);
         if (node != NULL && node->id != l->node->identity.node_id && !s->replicas[i].joining &&
@@ -53,14 +53,14 @@ uint32_t front_find_replica_in_zone(const struct lane *l, const uint8_t stream_i
 uint32_t front_find_replica(const struct lane *l, const uint8_t stream_id[16], uint32_t shard,
                             unsigned turn)
 {
-    const struct map_shard *s = find_in_map(l, stream_id, shard);
+    const struct map_shard *s = front_find_shard(l, stream_id, shard);
     return s != NULL && s->n_replicas > 0 ? s->replicas[turn % s->n_replicas].node : 0;
 }
 
 void front_router_set_leader(struct front_router *r, const uint8_t stream_id[16], uint32_t shard,
                              uint32_t node)
 {
-    const struct map_shard *s = find_in_map(r->lane, stream_id, shard);
+    const struct map_shard *s = front_find_shard(r->lane, stream_id, shard);
     if (s != NULL) {
         r->hints[s->group % FRONT_LEADER_HINTS] =
             (struct front_leader_hint){s->group, env_now_ms(r->lane->env) + HINT_LIFETIME_MS, node};
@@ -70,7 +70,7 @@ void front_router_set_leader(struct front_router *r, const uint8_t stream_id[16]
 void front_router_avoid(struct front_router *r, const uint8_t stream_id[16], uint32_t shard,
                         uint32_t node)
 {
-    const struct map_shard *s = find_in_map(r->lane, stream_id, shard);
+    const struct map_shard *s = front_find_shard(r->lane, stream_id, shard);
     if (s == NULL || s->n_replicas == 0) {
         return;
     }

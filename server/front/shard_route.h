@@ -5,6 +5,7 @@
 #include <stdint.h>
 
 struct lane;
+struct map_shard;
 
 enum { FRONT_LEADER_HINTS = 1024 };
 
@@ -17,6 +18,9 @@ struct front_router {
     } hints[FRONT_LEADER_HINTS];
 };
 
+/* Returns the shard in the lane's map, or NULL. */
+const struct map_shard *front_find_shard(const struct lane *l, const uint8_t stream_id[16],
+                                         uint32_t shard);
 /* Returns the shard's most likely leader, or 0 if no replica is known. */
 uint32_t front_router_leader(const struct front_router *r, const uint8_t stream_id[16],
                              uint32_t shard);
