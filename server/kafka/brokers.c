@@ -128,7 +128,7 @@ const struct map_node *kafka_find_remote_broker(const struct kafka_call *call,
         voters++;
         if (!is_unreachable(l, node->id)) {
             reached++;
-        } else if (kafka_node_address(call, node).port != 0) {
+        } else if (kafka_node_is_broker(call, node)) {
             remote[n_remote++] = node;
         }
     }

@@ -39,7 +39,7 @@ void kafka_dismiss_if_withdrawn(const struct kafka_call *call);
  * the broker's name again, which may lead to the new cluster by now. */
 void kafka_dismiss_if_handed_over(const struct kafka_call *call);
 /* If this node reaches no majority of the shard's replicas, returns one with the listener that it
- * does not reach: a majority can only be on that side, and clients may still get there. Otherwise
+ * does not reach and that is not offline: this node may be the one that is cut off. Otherwise
  * returns NULL. The choice changes over time, because that node may be down. A NULL shard means
  * the controller's voters, and counts only if most nodes are unreachable, too. */
 const struct map_node *kafka_find_remote_broker(const struct kafka_call *call,

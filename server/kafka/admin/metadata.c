@@ -7,6 +7,7 @@
 #include "server/kafka/handlers.h"
 #include "server/kafka/warnings.h"
 #include "server/lane/leader_hints.h"
+#include "server/lane/stopped_shards.h"
 #include "server/state/map/map_partitions.h"
 #include "server/state/map/replica_count.h"
 
@@ -61,6 +62,9 @@ static int32_t choose_broker(const struct kafka_call *call, const struct map_sha
     if (remote != NULL) {
         admin_add_broker(call, response, remote);
         return (int32_t)remote->id;
+    }
+    if (lane_shard_is_stopped(call->lane, shard)) {
+        return -1;
     }
     int32_t node = shard != NULL ? (int32_t)lane_shard_leader(call->lane, shard) : -1;
     for (int32_t i = 0; !is_broker(call, node); i++) {

@@ -3,6 +3,7 @@
 
 #include "server/kafka/fetch/time_search.h"
 #include "server/kafka/topic_lookup.h"
+#include "server/lane/stopped_shards.h"
 #include "server/partition/partition_offsets.h"
 
 enum { VERSION_WITH_HIGHEST = 7 };
@@ -60,12 +61,25 @@ static void on_retry(struct env_timer *timer)
     start_lookup(container_of(timer, struct offset_lookup, retry));
 }
 
+/* Returns false if the stream was deleted, or if a shard of the partition lacks a majority. */
+static bool may_get_leader(const struct offset_lookup *x)
+{
+    const struct lane *l = x->list->call->lane;
+    const struct map_stream *s = cluster_map_stream_by_id(l->map, x->stream_id);
+    const struct map_partition *p = s != NULL ? map_partition(s, x->out->partition_index) : NULL;
+    for (unsigned i = 0; p != NULL && i < p->n_shards; i++) {
+        if (lane_shard_is_stopped(l, p->shards[i])) {
+            return false;
+        }
+    }
+    return s != NULL;
+}
+
 static bool schedule_retry(struct offset_lookup *x, int code)
 {
     struct lane *l = x->list->call->lane;
     if (kafka_read_error(code) != KAFKA_E_NOT_LEADER_OR_FOLLOWER || l->closing ||
-        cluster_map_stream_by_id(l->map, x->stream_id) == NULL ||
-        env_now_ms(l->env) >= x->list->retry_until_ms) {
+        !may_get_leader(x) || env_now_ms(l->env) >= x->list->retry_until_ms) {
         return false;
     }
     env_timer_close(&x->retry);

@@ -9,6 +9,7 @@
 #include "server/kafka/handlers.h"
 #include "server/kafka/transaction_access.h"
 #include "server/lane/leader_hints.h"
+#include "server/lane/stopped_shards.h"
 #include "server/shard/transaction_steps.h"
 
 enum { KEY_GROUP = 0, KEY_TRANSACTION = 1, FIND_LISTS_KEYS_VERSION = 4 };
@@ -33,8 +34,11 @@ static const struct map_node *choose_coordinator(const struct kafka_call *call,
 {
     const struct lane *l = call->lane;
     const struct map_node *own = cluster_map_node(l->map, l->node->identity.node_id);
-    const struct map_node *node =
-        kafka_find_remote_broker(call, s != NULL && s->n_shards > 0 ? s->shards : NULL);
+    const struct map_shard *shard = s != NULL && s->n_shards > 0 ? s->shards : NULL;
+    const struct map_node *node = kafka_find_remote_broker(call, shard);
+    if (node == NULL && lane_shard_is_stopped(l, shard)) {
+        return NULL;
+    }
     const struct map_node *leader = find_leading_broker(call, s);
     node = node == NULL && kafka_node_is_reachable(call, leader) ? leader : node;
     node = node == NULL && kafka_node_is_broker(call, own) ? own : node;

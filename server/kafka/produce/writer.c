@@ -13,6 +13,7 @@
 #include "server/kafka/produce/target.h"
 #include "server/kafka/shard_error.h"
 #include "server/kafka/warnings.h"
+#include "server/lane/stopped_shards.h"
 #include "server/shard/shard.h"
 #include "server/state/map/map_compaction.h"
 #include "server/state/map/map_partitions.h"
@@ -536,7 +537,8 @@ static bool is_cut_off(const struct kafka_write *write)
 {
     const struct lane *l = write->call->lane;
     const struct map_shard *shard = cluster_map_shard_by_group(l->map, write->attempt.group);
-    return shard != NULL && kafka_find_remote_broker(write->call, shard) != NULL;
+    return shard != NULL && (lane_shard_is_stopped(l, shard) ||
+                             kafka_find_remote_broker(write->call, shard) != NULL);
 }
 
 /* Returns true if the first write was surely not stored, has time left, and was not overtaken. */
