@@ -1,5 +1,6 @@
 /* Answers: streams, their shards with leader hints, nodes. Made from this node's own copy of the controller's state. */
 #include "proto/internal_stream.h"
+#include "raft/links.h"
 #include "server/control/controller_impl.h"
 #include "server/control/iam/iam.h"
 #include "server/control/jobs/jobs.h"
@@ -27,6 +28,13 @@ uint32_t controller_shard_leader(const struct controller *c, uint64_t group)
     }
     const struct actual_group *a = actual_group(c, group);
     return a != NULL ? a->leader : 0;
+}
+
+/* A node that has died remains the last one to have reported that it leads. */
+static uint32_t find_live_leader(const struct controller *c, uint64_t group)
+{
+    uint32_t node = controller_shard_leader(c, group);
+    return node == c->self || links_peer_up(groups_links(c->o.groups), node) ? node : 0;
 }
 
 static uint64_t shard_term(const struct controller *c, uint64_t group)
@@ -64,7 +72,7 @@ bool describe_lacks_leader(const struct controller *c, const struct map_stream *
 {
     size_t n, i = 0;
     const struct map_shard **shards = select_shards(s, m, &n);
-    while (i < n && controller_shard_leader(c, shards[i]->group) != 0) {
+    while (i < n && find_live_leader(c, shards[i]->group) != 0) {
         i++;
     }
     free(shards);
@@ -97,7 +105,7 @@ static size_t fill_shards(const struct controller *c, const struct map_stream *s
         info->hash_first = (ProtobufCBinaryData){.len = 16, .data = (uint8_t *)shard->first.b};
         info->hash_last = (ProtobufCBinaryData){.len = 16, .data = (uint8_t *)shard->last.b};
         info->open = !shard->closed;
-        info->leader = controller_shard_leader(c, shard->group);
+        info->leader = find_live_leader(c, shard->group);
         info->term = shard_term(c, shard->group);
         info->created_s = shard->created_s;
         info->replicas = &x->replicas[i * REPLICAS_MAX];
@@ -186,6 +194,7 @@ void controller_fill_nodes(const struct cluster_map *map, struct node_infos *x)
         info->address = x->addresses[x->n];
         info->zone = (char *)n->zone;
         info->state = (Sluice__NodeInfo__State)n->state;
+        info->lost = n->lost;
         info->incarnation = n->incarnation;
         info->kinesis = (char *)n->kinesis;
         info->admin = (char *)n->admin;

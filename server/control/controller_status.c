@@ -148,7 +148,8 @@ static void add_nodes(const struct controller *c, const struct cluster_map *map,
         if (dead && info->state != SLUICE__NODE_INFO__STATE__JOINING) {
             info->state = SLUICE__NODE_INFO__STATE__DEAD;
         }
-        if (controller_ready(c) && info->state == SLUICE__NODE_INFO__STATE__DRAINING) {
+        if (controller_ready(c) &&
+            (info->state == SLUICE__NODE_INFO__STATE__DRAINING || info->lost)) {
             drain_look(c, map, info->id, nodes->drains[i]);
             info->drain = nodes->drains[i];
         }
@@ -219,6 +220,18 @@ static void add_shards(const struct controller *c, const struct cluster_map *map
     id_table_deinit(&by_id);
 }
 
+/* The group's configuration decides who votes. The map has only what is intended. */
+static void add_controller_voters(const struct controller *c, struct node_infos *nodes)
+{
+    struct group_peer peers[NODES_MAX * 2];
+    unsigned n = c->group != NULL ? group_peers(c->group, peers, ARRAY_LEN(peers)) : 0;
+    for (Sluice__NodeInfo *node = nodes->infos; node < nodes->infos + nodes->n; node++) {
+        for (unsigned k = 0; k < n; k++) {
+            node->voter |= peers[k].voter && raft_id_node(peers[k].raft_id) == node->id;
+        }
+    }
+}
+
 /* Only the leader has the progress of the controller's replicas. */
 static void add_controller_progress(const struct controller *c, Sluice__ClusterStatusReply *reply)
 {
@@ -253,6 +266,7 @@ void call_status(struct call *call)
         reply.map_version = map->version;
         reply.streams = cluster_map_streams(map);
         add_nodes(c, map, nodes);
+        add_controller_voters(c, nodes);
         add_shards(c, map, nodes, &reply);
         for (size_t i = 0; i < nodes->n; i++) {
             addresses_fill_node(map, nodes->list[i], &listeners[i]);

@@ -53,6 +53,16 @@ check "with a notice" says 'notice: With fewer than three replicas, 3 shards'
 check "unless the check is strict" exits 5 "$sluice" cluster check --strict
 must "node 2 is killed" "$cluster" kill 2 --dir "$dir"
 check "a shard is unavailable" until_ok 10 exits 6 "$sluice" cluster check
+check "the remedy names the node" says "Start node 2. If it is permanently lost, run .*recover 2'"
+check "all stopped shards are listed" exits 6 "$sluice" cluster check --all-shards
+check "with the nodes that they need" says '^[0-9]{12} +stream scratch +[0-2] +node 2$'
+check "also in JSON" exits 6 "$sluice" -o json cluster check --all-shards
+check "for each shard" json_has '.findings[] | select(.kind == "unavailable") | .shards |
+    length > 0 and all(.stream == "scratch" and .missing_nodes == [2] and .needed == 1)'
+check "the shard list works" exits 0 "$sluice" -o json shard list scratch
+check "and names no dead leader" json_has 'any(.leader == null) and all(.leader != 2)'
+check "the status lists the voters" exits 0 "$sluice" cluster status
+check "and how many are down" says '^controller voters +1, 2, 3 \(1 down; 2 must be up\)$'
 
 must "node 3 is killed" "$cluster" kill 3 --dir "$dir"
 check "without a majority, the health is unknown" exits 4 "$sluice" -o json cluster check --stop 1

@@ -7,6 +7,7 @@
 
 #include "proto/internal_stream.h"
 #include "proto/util/err.h"
+#include "proto/util/strbuf.h"
 
 #define STATUS(name) SLUICE__CLUSTER_CHECK_REPLY__STATUS__##name
 #define VERDICT(name) SLUICE__CLUSTER_CHECK_REPLY__VERDICT__##name
@@ -102,6 +103,7 @@ static int parse_options(struct cli *c, struct check_command *k)
     sluice__cluster_check__init(&k->request);
     k->request.stop_nodes = k->nodes;
     k->request.stop_zones = k->zones;
+    k->request.all_shards = cli_flag(c, "all-shards");
     k->strict = cli_flag(c, "strict");
     const char *value;
     for (unsigned at = 0; (value = cli_each_value(c, "stop", &at)) != NULL;) {
@@ -199,16 +201,36 @@ static void check_until_passed(struct cli *c, struct check_command *k)
 
 /* ---- output ---- */
 
+static bool is_about_stopped_shards(const Sluice__CheckFinding *f)
+{
+    return strcmp(f->kind, "unavailable") == 0;
+}
+
+/* Returns the entry that names the stream of `s`. A full list names each stream only once. */
+static const Sluice__CheckShard *find_stream(const Sluice__CheckShard *s,
+                                             const Sluice__CheckShard *previous)
+{
+    return s->stream[0] == '\0' && previous != NULL ? previous : s;
+}
+
 static json_t *finding_json(const Sluice__CheckFinding *f)
 {
     json_t *zones = json_array(), *shards = json_array();
     for (size_t i = 0; i < f->n_zones; i++) {
         json_array_append_new(zones, json_string(f->zones[i]));
     }
+    const Sluice__CheckShard *named = NULL;
     for (size_t i = 0; i < f->n_shards; i++) {
         const Sluice__CheckShard *s = f->shards[i];
-        json_array_append_new(shards, json_pack("{s:s, s:s, s:I}", "account", s->account, "stream",
-                                                s->stream, "shard", (json_int_t)s->shard));
+        named = find_stream(s, named);
+        json_t *shard = json_pack("{s:s, s:s, s:I}", "account", named->account, "stream",
+                                  named->stream, "shard", (json_int_t)s->shard);
+        if (is_about_stopped_shards(f)) {
+            json_object_set_new(shard, "missing_nodes",
+                                cli_ids(s->missing_nodes, s->n_missing_nodes));
+            json_object_set_new(shard, "needed", json_integer(s->needed));
+        }
+        json_array_append_new(shards, shard);
     }
     return json_pack("{s:s, s:s, s:s, s:s, s:o, s:o, s:b, s:I, s:o}", "kind", f->kind, "severity",
                      severity_name(f->severity), "message", f->message, "remedy", f->remedy,
@@ -246,10 +268,61 @@ static void print_loss(const char *title, Sluice__ClusterCheckReply__Verdict quo
            space == VERDICT(NOT_APPLICABLE) ? "no spare node" : verdict_name(space));
 }
 
-static void print_finding(const Sluice__CheckFinding *f)
+static void add_needs_cell(struct cli_table *t, const Sluice__CheckShard *s)
+{
+    if (s->needed == 0 || s->needed > s->n_missing_nodes) {
+        cli_table_cell(t, "%s", s->needed == 0 ? "-" : "recovery");
+        return;
+    }
+    struct strbuf text = {0};
+    if (s->needed < s->n_missing_nodes) {
+        strbuf_printf(&text, "%u of ", s->needed);
+    }
+    strbuf_puts(&text, s->n_missing_nodes > 1 ? "nodes " : "node ");
+    for (size_t i = 0; i < s->n_missing_nodes; i++) {
+        strbuf_printf(&text, "%s%u", i > 0 ? "," : "", s->missing_nodes[i]);
+    }
+    char *needs = strbuf_detach(&text);
+    cli_table_cell(t, "%s", needs);
+    free(needs);
+}
+
+static void print_stopped_shards(const Sluice__CheckFinding *f)
+{
+    struct cli_table t = {.columns = 4};
+    static const char *const heads[] = {"ACCOUNT", "RESOURCE", "SHARD", "NEEDS"};
+    for (size_t i = 0; i < ARRAY_LEN(heads); i++) {
+        cli_table_cell(&t, "%s", heads[i]);
+    }
+    const Sluice__CheckShard *named = NULL;
+    for (size_t i = 0; i < f->n_shards; i++) {
+        char title[STREAM_TITLE_MAX];
+        named = find_stream(f->shards[i], named);
+        cli_table_cell(&t, "%s", named->account);
+        if (named->copy_of[0] != '\0') {
+            cli_table_cell(&t, "compacted copy of %s", named->copy_of);
+        } else {
+            cli_table_cell(&t, "%s", stream_title(named->stream, title));
+        }
+        cli_table_cell(&t, "%u", f->shards[i]->shard);
+        add_needs_cell(&t, f->shards[i]);
+    }
+    printf("\n");
+    cli_table_print(&t, stdout);
+    if (f->shard_count > f->n_shards) {
+        printf("and %zu more\n", f->shard_count - f->n_shards);
+    }
+}
+
+static void print_finding(const Sluice__CheckFinding *f, bool all_shards)
 {
     bool blocks = f->severity == SLUICE__CHECK_FINDING__SEVERITY__BLOCKS_STOP;
     printf("\n%s: %s\n", blocks ? "cannot stop" : severity_name(f->severity), f->message);
+    if (all_shards && is_about_stopped_shards(f) && f->n_shards > 0) {
+        printf("  %s\n", f->remedy);
+        print_stopped_shards(f);
+        return;
+    }
     for (size_t i = 0; i < f->n_shards; i++) {
         char title[STREAM_TITLE_MAX];
         const Sluice__CheckShard *s = f->shards[i];
@@ -263,7 +336,8 @@ static void print_finding(const Sluice__CheckFinding *f)
         }
     }
     if (f->shard_count > f->n_shards) {
-        printf("; and %zu more", f->shard_count - f->n_shards);
+        printf("; and %zu more%s", f->shard_count - f->n_shards,
+               is_about_stopped_shards(f) ? " (--all-shards lists them)" : "");
     }
     printf("%s  %s\n", f->n_shards > 0 ? "\n" : "", f->remedy);
 }
@@ -283,7 +357,7 @@ static void print_text(const struct check_command *k, const Sluice__ClusterCheck
         print_loss("loss of a zone", r->zone_quorum, r->zone_space);
     }
     for (size_t i = 0; i < r->n_findings; i++) {
-        print_finding(r->findings[i]);
+        print_finding(r->findings[i], k->request.all_shards);
     }
     if (!has_stops(k) && r->status == STATUS(HEALTHY) && exit_status(k) != CLI_DONE) {
         printf("\nWith --strict, these notices fail the check.\n");
@@ -342,5 +416,7 @@ const struct cli_command cli_cluster_check = {
     {{"stop", "NODE,...", "check whether these nodes can be stopped together"},
      {"stop-zone", "ZONE", "check whether all nodes of this zone can be stopped; may be repeated"},
      {"wait", "DURATION", "repeat the check until it passes, for at most this long"},
-     {"strict", NULL, "also fail for streams with fewer than three replicas, and for two zones"}},
+     {"strict", NULL,
+      "also fail for streams with fewer than three replicas, two zones, or a node without a zone"},
+     {"all-shards", NULL, "list all stopped shards, with the nodes that would bring each back"}},
     run_check};

@@ -25,6 +25,8 @@ static json_t *node_json(const Sluice__NodeInfo *n)
                      state_text((int)n->state), "leaders", (int)n->leaders, "replicas", (int)n->replicas, "kinesis", n->kinesis, "admin", n->admin,
                      "version", n->version, "drain", n->drain, "settings_differing", differing,
                      "stalled", n->stalled, "excluded", n->excluded);
+    json_object_set_new(node, "voter", json_boolean(n->voter));
+    json_object_set_new(node, "lost", json_boolean(n->lost));
     catch_up_add_json(node, n);
     return kafka_addresses_add_json(node, n);
 }
@@ -50,7 +52,8 @@ static void print_nodes(const Sluice__ClusterStatusReply *r)
     for (size_t i = 0; i < r->n_nodes; i++) {
         const Sluice__NodeInfo *n = r->nodes[i];
         cli_table_cell(&t, "%u", n->id);
-        cli_table_cell(&t, "%s", n->stalled ? "stalled" : state_text((int)n->state));
+        const char *state = n->stalled ? "stalled" : state_text((int)n->state);
+        cli_table_cell(&t, "%s", n->lost ? "lost" : state);
         cli_table_cell(&t, "%s", n->address);
         cli_table_cell(&t, "%s", n->zone[0] != '\0' ? n->zone : "-");
         cli_table_cell(&t, "%u", n->leaders);
@@ -62,6 +65,23 @@ static void print_nodes(const Sluice__ClusterStatusReply *r)
     }
     cli_table_print(&t, stdout);
     kafka_addresses_warn(r);
+}
+
+/* Prints nothing if the node is too old to report the voters. */
+static void print_voters(const Sluice__ClusterStatusReply *r)
+{
+    unsigned voters = 0, up = 0;
+    for (size_t i = 0; i < r->n_nodes; i++) {
+        const Sluice__NodeInfo *n = r->nodes[i];
+        if (n->voter) {
+            printf("%s%u", voters++ == 0 ? "controller voters   " : ", ", n->id);
+            up += n->state != SLUICE__NODE_INFO__STATE__DEAD;
+        }
+    }
+    if (up < voters) {
+        printf(" (%u down; %u must be up)", voters - up, voters / 2 + 1);
+    }
+    printf("%s", voters > 0 ? "\n" : "");
 }
 
 /* Only the controller's leader sees the whole; others tell what they see themselves. */
@@ -132,8 +152,10 @@ static int cluster_status(struct cli *c)
                strcmp(health, "healthy") != 0 ? " (see 'sluice cluster check')" : "");
         printf("\n");
         level_print(r);
-        printf("streams             %u\nshards              %u (%u without a leader, %u under-replicated)\n\n", r->streams, r->shards,
+        printf("streams             %u\nshards              %u (%u without a leader, %u under-replicated)\n", r->streams, r->shards,
                r->shards_without_leader, r->under_replicated);
+        print_voters(r);
+        printf("\n");
         print_nodes(r);
         catch_up_print(r);
         for (size_t i = 0; i < r->n_notes; i++) {

@@ -86,6 +86,9 @@ static void take_stream(struct cli *c, const char *name, struct top_look *out, s
         const Sluice__ShardInfo *info = reply->stream->shards[i];
         struct top_shard *shard = &s->shards[s->n++];
         *shard = (struct top_shard){.shard = info->shard, .leader = info->leader, .open = info->open};
+        if (info->leader == 0 && out->seen_by == 0) {
+            continue; /* each such stream would delay the display by the timeout */
+        }
         Sluice__Position p = SLUICE__POSITION__INIT;
         p.shard = info->shard;
         p.kind = SLUICE__POSITION__KIND__LATEST;

@@ -16,7 +16,7 @@
 #include "server/state/map/replica_count.h"
 #include "server/tiering/store/store_role.h"
 
-enum { REPORT_STALE_MS = 2 * REPORT_IDLE_MS };
+enum { REPORT_STALE_MS = 2 * REPORT_IDLE_MS, FIRST_ELECTION_MS = 2000 };
 
 /* ---- nodes ---- */
 
@@ -106,9 +106,10 @@ static void gather_nodes(const struct controller *c, const struct cluster_map *m
             struct health_node *to = &in->nodes[in->n_nodes++];
             to->id = n->id;
             to->zone = has_zones ? add_zone(in, n) : 0;
-            to->faults = node_faults(c, n->id, in->has_leader);
+            to->faults = n->lost ? health_bit(HEALTH_LOST) : node_faults(c, n->id, in->has_leader);
             to->faults |= fault_if(to->faults == 0 && n->state == NODE_JOINING, HEALTH_CATCHING_UP);
             to->faults |= fault_if(replacement_is_waiting(c, n->id), HEALTH_DUPLICATE);
+            to->faults |= fault_if(has_zones && n->zone[0] == '\0' && !n->lost, HEALTH_NO_ZONE);
         }
     }
     for (unsigned i = 0; in->has_leader && i < in->n_nodes; i++) {
@@ -170,13 +171,78 @@ static void gather_controller(const struct health_gathering *x, struct health_gr
 /* Returns true if the map has this replica, and its node has not reported it as lost. */
 static bool is_intact(const struct map_shard *s, const struct actual_group *a, uint64_t raft_id)
 {
-    for (unsigned i = 0; i < LOST_MAX; i++) {
+    for (unsigned i = 0; a != NULL && i < LOST_MAX; i++) {
         if (a->lost[i] == raft_id) {
             return false;
         }
     }
     const struct map_replica *r = cluster_map_replica(s, raft_id_node(raft_id));
     return r != NULL && raft_id_make(r->node, r->generation) == raft_id;
+}
+
+/* Lists the Raft ids of a shard's voters, as its last leader has reported them. Otherwise they come
+ * from the map, where a joining replica that replaces no other stands for a lost voter. */
+static unsigned list_last_voters(const struct map_shard *s, const struct actual_group *a,
+                                 struct group_peer voters[REPLICAS_MAX + 2])
+{
+    unsigned n = 0;
+    for (unsigned i = 0; a != NULL && i < a->n_peers; i++) {
+        if (a->peers[i].voter) {
+            voters[n++] = a->peers[i];
+        }
+    }
+    bool reported = n > 0;
+    for (unsigned i = 0; !reported && i < s->n_replicas; i++) {
+        const struct map_replica *r = &s->replicas[i];
+        if (!r->leaving && r->replaces_node == 0) {
+            voters[n++].raft_id = r->joining ? 0 : raft_id_make(r->node, r->generation);
+        }
+    }
+    return n;
+}
+
+static bool has_fault(const struct health_gathering *x, uint32_t id, enum health_kind kind)
+{
+    const struct health_node *n = id_table_get(&x->nodes, id);
+    return n != NULL && (n->faults & health_bit(kind)) != 0;
+}
+
+/* Finds the nodes whose start would give a shard without a leader its majority. */
+static void gather_missing(const struct health_gathering *x, const struct map_shard *s,
+                           struct health_group *g)
+{
+    const struct actual_group *a = actual_group(x->c, s->group);
+    for (const struct map_replica *r = s->replicas; r < s->replicas + s->n_replicas; r++) {
+        g->down |= has_fault(x, r->node, HEALTH_DOWN) ? node_set_of(x, r->node) : 0;
+    }
+    struct group_peer voters[REPLICAS_MAX + 2];
+    unsigned n = list_last_voters(s, a, voters), running = 0, without_log = 0;
+    for (unsigned i = 0; i < n; i++) {
+        uint32_t node = raft_id_node(voters[i].raft_id);
+        if (node == 0 || !is_intact(s, a, voters[i].raft_id)) {
+            without_log++;
+        } else if ((g->down & node_set_of(x, node)) != 0) {
+            g->missing |= node_set_of(x, node);
+        } else {
+            running += !has_fault(x, node, HEALTH_LOST);
+        }
+    }
+    /* One of two voters continues alone if the other has lost its log (reconciler_survivor.c). */
+    unsigned majority = n == 2 && without_log == 1 ? 1 : n / 2 + 1;
+    g->needed = (uint8_t)(majority > running ? majority - running : 0);
+    g->down = g->needed > 0 ? g->down : 0;
+}
+
+/* Returns true if a new shard has had the time for its first election. */
+static bool is_overdue(const struct controller *c, const struct map_shard *s)
+{
+    uint64_t began_ms = s->stream->created_ms, now = env_wall_ms(c->o.env);
+    for (unsigned i = 0; i < s->stream->n_reshards; i++) {
+        if (s->stream->reshards[i].id == s->reshard) {
+            began_ms = s->stream->reshards[i].began_ms;
+        }
+    }
+    return max_u64(now, began_ms) - min_u64(now, began_ms) >= FIRST_ELECTION_MS;
 }
 
 /* The leader's configuration decides who votes. Without a leader, no replica is known to be
@@ -190,6 +256,7 @@ static void gather_shard(const struct health_gathering *x, const struct map_shar
     x->in->leaders_pending |= !is_new && leader_change_is_possible(x->c, a);
     g->leader = led && !electing ? position_of(x, a->leader) : HEALTH_NO_LEADER_NODE;
     g->forming = is_new || electing;
+    g->starting = is_new && !led && !electing && is_overdue(x->c, s);
     if (led && !is_new) {
         for (const struct group_peer *p = a->peers; p < a->peers + a->n_peers; p++) {
             uint32_t node = raft_id_node(p->raft_id);
@@ -201,7 +268,8 @@ static void gather_shard(const struct health_gathering *x, const struct map_shar
     } else {
         for (const struct map_replica *r = s->replicas; r < s->replicas + s->n_replicas; r++) {
             if (!r->joining) {
-                add_voter(x, g, r->node, g->forming,
+                add_voter(x, g, r->node,
+                          g->forming && is_intact(s, a, raft_id_make(r->node, r->generation)),
                           !is_new && !leader_change_vouches(x->c, a, r->node));
             } else if (!led) {
                 g->voters |= node_set_of(x, r->node); /* the last leader may have promoted it */
@@ -212,6 +280,9 @@ static void gather_shard(const struct health_gathering *x, const struct map_shar
     controller_look(x->c, s, &look);
     g->under_replicated = look.under_replicated;
     g->leaderless = look.leader == 0;
+    if (g->leaderless) {
+        gather_missing(x, s, g);
+    }
 }
 
 static void gather_streams(const struct health_gathering *x, const struct cluster_map *map,

@@ -7,13 +7,20 @@
 #include "server/control/health/health_text.h"
 #include "server/state/map/map_compaction.h"
 
+/* The rest of a frame is left for the other findings, and for forwarding the reply. */
+enum { SHARD_LIST_BYTES_MAX = FRAME_MESSAGE_MAX - (256 << 10), SHARD_FIELD_BYTES = 3 };
+
+struct shard_message {
+    Sluice__CheckShard shard;
+    uint32_t missing[REPLICAS_MAX];
+};
+
 /* A finding's message, and the memory that it points to. */
 struct finding_message {
     Sluice__CheckFinding finding;
     uint32_t nodes[NODES_MAX];
     char *zones[NODES_MAX];
-    Sluice__CheckShard shards[HEALTH_SAMPLES_MAX];
-    Sluice__CheckShard *shard_list[HEALTH_SAMPLES_MAX];
+    struct shard_message *shards;
 };
 
 /* Sets in->stop. Returns false, with the reason in `err`, if a node or zone does not exist. */
@@ -38,21 +45,19 @@ static bool select_nodes(struct health_input *in, const Sluice__ClusterCheck *m,
     return true;
 }
 
-static void fill_finding(struct finding_message *to, const struct cluster_map *map,
-                         const struct health_input *in, enum health_kind kind,
-                         const struct health_finding *f)
+static void fill_finding(struct finding_message *to, const struct health_input *in,
+                         enum health_kind kind, const struct health_finding *f)
 {
     Sluice__CheckFinding *m = &to->finding;
     sluice__check_finding__init(m);
     m->kind = (char *)health_kind_label(kind);
     m->severity = health_kind_severity(kind);
     m->message = health_text_message(in, kind, f);
-    m->remedy = (char *)health_text_remedy(kind);
+    m->remedy = health_text_remedy(in, kind, f);
     m->controller = f->controller;
     m->shard_count = f->n_shards;
     m->nodes = to->nodes;
     m->zones = to->zones;
-    m->shards = to->shard_list;
     for (unsigned i = 0; i < NODES_MAX; i++) {
         if ((f->nodes & health_bit(i)) != 0) {
             to->nodes[m->n_nodes++] = in->nodes[i].id;
@@ -61,17 +66,66 @@ static void fill_finding(struct finding_message *to, const struct cluster_map *m
             to->zones[m->n_zones++] = (char *)in->zones[i].name;
         }
     }
-    for (unsigned i = 0; i < min_u64(f->n_shards, HEALTH_SAMPLES_MAX); i++) {
-        sluice__check_shard__init(&to->shards[i]);
-        to->shards[i].account = (char *)f->samples[i]->stream->account;
-        to->shards[i].stream = (char *)f->samples[i]->stream->name;
-        to->shards[i].shard = f->samples[i]->shard;
-        to->shards[i].copy_of = (char *)map_copy_source_name(map, f->samples[i]->stream);
-        to->shard_list[m->n_shards++] = &to->shards[i];
+}
+
+/* Appends a shard to the finding. Without a map, its stream is that of the previous shard. */
+static Sluice__CheckShard *add_shard(struct finding_message *to, const struct cluster_map *map,
+                                     const struct health_input *in, const struct health_group *g)
+{
+    struct shard_message *x = &to->shards[to->finding.n_shards];
+    Sluice__CheckShard *m = &x->shard;
+    sluice__check_shard__init(m);
+    if (map != NULL) {
+        m->account = (char *)g->shard->stream->account;
+        m->stream = (char *)g->shard->stream->name;
+        m->copy_of = (char *)map_copy_source_name(map, g->shard->stream);
+    }
+    m->shard = g->shard->shard;
+    m->needed = g->needed;
+    m->missing_nodes = x->missing;
+    for (uint64_t rest = g->needed > 0 ? g->missing : 0; rest != 0; rest &= rest - 1) {
+        x->missing[m->n_missing_nodes++] = in->nodes[__builtin_ctzll(rest)].id;
+    }
+    to->finding.shards[to->finding.n_shards++] = m;
+    return m;
+}
+
+/* Lists as many unavailable shards as fit into the reply. Each stream is named only once, so that
+ * all shards of the largest cluster fit, unless very many streams have long names. */
+static void add_all_unavailable(struct finding_message *to, const struct cluster_map *map,
+                                const struct health_input *in, const struct health_report *report)
+{
+    const struct map_stream *previous = NULL;
+    size_t bytes = 0;
+    for (size_t i = 0; i < in->n_groups && bytes < SHARD_LIST_BYTES_MAX; i++) {
+        const struct health_group *g = &in->groups[i];
+        if (g->shard != NULL && health_is_unavailable(report, g)) {
+            const Sluice__CheckShard *m =
+                add_shard(to, g->shard->stream != previous ? map : NULL, in, g);
+            bytes += sluice__check_shard__get_packed_size(m) + SHARD_FIELD_BYTES;
+            previous = g->shard->stream;
+        }
     }
 }
 
-static void reply_with_report(struct call *call, const struct health_input *in)
+static void fill_shards(struct finding_message *to, const struct cluster_map *map,
+                        const struct health_input *in, const struct health_report *report,
+                        enum health_kind kind, bool all_shards)
+{
+    const struct health_finding *f = &report->findings[kind];
+    bool lists_all = all_shards && kind == HEALTH_UNAVAILABLE;
+    size_t n = lists_all ? f->n_shards : min_u64(f->n_shards, HEALTH_SAMPLES_MAX);
+    to->shards = xcalloc(n + 1, sizeof *to->shards);
+    to->finding.shards = xcalloc(n + 1, sizeof(Sluice__CheckShard *));
+    if (lists_all) {
+        add_all_unavailable(to, map, in, report);
+    }
+    for (size_t i = 0; !lists_all && i < n; i++) {
+        add_shard(to, map, in, f->samples[i]);
+    }
+}
+
+static void reply_with_report(struct call *call, const struct health_input *in, bool all_shards)
 {
     struct health_report report;
     health_evaluate(in, &report);
@@ -91,13 +145,17 @@ static void reply_with_report(struct call *call, const struct health_input *in)
     reply.findings = list;
     for (enum health_kind kind = 0; kind < HEALTH_KIND_COUNT; kind++) {
         if (report.findings[kind].found) {
-            fill_finding(&messages[kind], call->c->map, in, kind, &report.findings[kind]);
+            fill_finding(&messages[kind], in, kind, &report.findings[kind]);
+            fill_shards(&messages[kind], call->c->map, in, &report, kind, all_shards);
             list[reply.n_findings++] = &messages[kind].finding;
         }
     }
     call_answer(call, FRAME_CLUSTER_CHECK_REPLY, &reply);
-    for (size_t i = 0; i < reply.n_findings; i++) {
-        free(list[i]->message);
+    for (struct finding_message *x = messages; x < messages + HEALTH_KIND_COUNT; x++) {
+        free(x->finding.message);
+        free(x->finding.remedy);
+        free(x->finding.shards);
+        free(x->shards);
     }
     free(messages);
 }
@@ -118,7 +176,7 @@ void health_serve_check(struct call *call)
     } else if (in->has_leader && !select_nodes(in, m, err)) {
         call_error(call, SLUICE_E_NOT_FOUND, err);
     } else {
-        reply_with_report(call, in);
+        reply_with_report(call, in, m->all_shards);
     }
     health_input_free(in);
     sluice__cluster_check__free_unpacked(m, NULL);

@@ -28,7 +28,7 @@ struct health_evaluation {
     const struct health_input *in;
     struct health_report *out;
     uint64_t zone_nodes[NODES_MAX];
-    uint64_t running;  /* nodes that are neither down nor stalled */
+    uint64_t running;  /* nodes that are not down, lost or stalled */
     uint64_t settling; /* nodes that are stopping, catching up, unstable or unreachable */
 };
 
@@ -62,12 +62,18 @@ static void add_group(struct health_finding *f, const struct health_group *g, ui
         return;
     }
     if (f->n_shards < HEALTH_SAMPLES_MAX) {
-        f->samples[f->n_shards] = g->shard;
+        f->samples[f->n_shards] = g;
     }
     f->n_shards++;
 }
 
 /* ---- nodes ---- */
+
+static uint64_t stopped_nodes(const struct health_report *r)
+{
+    return r->findings[HEALTH_DOWN].nodes | r->findings[HEALTH_LOST].nodes |
+           r->findings[HEALTH_STALLED].nodes;
+}
 
 static void evaluate_nodes(struct health_evaluation *e)
 {
@@ -79,7 +85,7 @@ static void evaluate_nodes(struct health_evaluation *e)
         e->zone_nodes[in->nodes[i].zone] |= health_bit(i);
         e->running |= health_bit(i);
     }
-    e->running &= ~(nodes_with(e, HEALTH_DOWN) | nodes_with(e, HEALTH_STALLED));
+    e->running &= ~stopped_nodes(e->out);
     e->settling = nodes_with(e, HEALTH_STOPPING) | nodes_with(e, HEALTH_CATCHING_UP) |
                   nodes_with(e, HEALTH_UNSTABLE) | nodes_with(e, HEALTH_UNREACHABLE) |
                   nodes_with(e, HEALTH_CERTIFICATE_EXPIRED);
@@ -119,13 +125,25 @@ static bool can_survive(unsigned voters, unsigned domains)
     return voters > 0 && (voters + domains - 1) / domains <= (voters - 1) / 2;
 }
 
-static bool is_available(const struct health_group *g, uint64_t working, uint64_t may_lead)
+/* The controller has space reserved on a full disk, and works without the keys. */
+static uint64_t nodes_that_store(const struct health_report *r, const struct health_group *g)
 {
-    unsigned majority = g->n_voters / 2u + 1;
-    if (g->leader == HEALTH_NO_LEADER_NODE) {
-        return g->forming && count_bits(working) >= majority;
+    return ~stopped_nodes(r) & ~(g->shard != NULL ? r->findings[HEALTH_DISK_FULL].nodes : 0);
+}
+
+static uint64_t nodes_that_may_lead(const struct health_report *r, const struct health_group *g)
+{
+    return nodes_that_store(r, g) & ~(g->shard != NULL ? r->findings[HEALTH_KEYS_CLOSED].nodes : 0);
+}
+
+bool health_is_unavailable(const struct health_report *report, const struct health_group *g)
+{
+    if (count_bits(g->responsive & nodes_that_store(report, g)) <= g->n_voters / 2u) {
+        return true;
     }
-    return (may_lead & health_bit(g->leader)) != 0 && count_bits(working) >= majority;
+    return g->leader == HEALTH_NO_LEADER_NODE
+               ? !g->forming
+               : (nodes_that_may_lead(report, g) & health_bit(g->leader)) == 0;
 }
 
 /* Finds the nodes and zones that the group cannot lose. `counted` are the voters that count. */
@@ -172,13 +190,13 @@ static void evaluate_losses(struct health_evaluation *e, const struct health_gro
 static void evaluate_group(struct health_evaluation *e, const struct health_group *g)
 {
     struct health_finding *findings = e->out->findings;
-    /* The controller has space reserved on a full disk, and works without the keys. */
     bool is_shard = g->shard != NULL;
-    uint64_t storing = e->running & ~(is_shard ? nodes_with(e, HEALTH_DISK_FULL) : 0);
-    uint64_t may_lead = storing & ~(is_shard ? nodes_with(e, HEALTH_KEYS_CLOSED) : 0);
-    uint64_t sound = may_lead & ~e->settling;
-    if (!is_available(g, g->responsive & storing, may_lead)) {
-        add_group(&findings[HEALTH_UNAVAILABLE], g, 0);
+    uint64_t sound = nodes_that_may_lead(e->out, g) & ~e->settling;
+    if (health_is_unavailable(e->out, g)) {
+        add_group(&findings[HEALTH_UNAVAILABLE], g, g->down);
+        findings[HEALTH_UNAVAILABLE].n_lost += g->needed > count_bits(g->missing);
+    } else if (g->starting) {
+        add_group(&findings[HEALTH_STARTING], g, 0);
     } else if (g->leader != HEALTH_NO_LEADER_NODE) {
         /* A fault of the node or of its link to the leader has a finding of its own. */
         uint64_t behind = g->voters & ~g->current & sound & e->in->nodes[g->leader].links;
@@ -272,6 +290,9 @@ void health_evaluate(const struct health_input *in, struct health_report *out)
     evaluate_space(in, out);
     out->node_quorum = quorum_verdict(out, true, HEALTH_NODE_QUORUM, HEALTH_NODE_EXEMPT);
     out->zone_quorum = quorum_verdict(out, in->n_zones > 1, HEALTH_ZONE_QUORUM, HEALTH_ZONE_EXEMPT);
+    if (out->zone_quorum != HEALTH_VERDICT(NO) && out->findings[HEALTH_NO_ZONE].found) {
+        out->zone_quorum = HEALTH_VERDICT(PARTLY); /* such a node may share any zone */
+    }
     out->stop = quorum_verdict(out, in->stop != 0, HEALTH_STOP_BLOCKED, HEALTH_STOP_EXEMPT);
     add_nodes(&out->findings[HEALTH_STOP_REPLACES], nodes_with(&e, HEALTH_DUPLICATE) & in->stop);
     out->stop = has_severity(out, HEALTH_SEVERITY(BLOCKS_STOP)) ? HEALTH_VERDICT(NO) : out->stop;

@@ -36,6 +36,7 @@
     X(UNAVAILABLE, "unavailable", UNAVAILABLE) \
     X(REPLACED, "cluster_replaced", UNAVAILABLE) \
     X(DOWN, "node_down", DEGRADED) \
+    X(LOST, "node_lost", DEGRADED) \
     X(STALLED, "node_stalled", DEGRADED) \
     X(UNSTABLE, "node_unstable", DEGRADED) \
     X(DISK_FULL, "disk_full", DEGRADED) \
@@ -48,6 +49,7 @@
     X(STOPPING, "node_stopping", DEGRADED) \
     X(CATCHING_UP, "node_catching_up", DEGRADED) \
     X(LINK_FAILED, "link_failed", DEGRADED) \
+    X(STARTING, "shards_starting", DEGRADED) \
     X(BEHIND, "replicas_behind", DEGRADED) \
     X(UNDER_REPLICATED, "under_replicated", DEGRADED) \
     X(SETTINGS_DIFFER, "settings_differ", DEGRADED) \
@@ -62,6 +64,7 @@
     X(TWO_REPLICAS, "two_replicas", NOTICE) \
     X(MIN_IN_SYNC, "min_insync_above_majority", NOTICE) \
     X(ZONE_EXEMPT, "few_zones", NOTICE) \
+    X(NO_ZONE, "node_without_zone", NOTICE) \
     X(ADDRESS_UNCONFIRMED, "address_unconfirmed", NOTICE) \
     X(MIGRATION_STALLED, "migration_stalled", NOTICE) \
     X(UNSAFE_GRANTS, "unsafe_grants", NOTICE) \
@@ -102,11 +105,15 @@ struct health_group {
     uint64_t voters;
     uint64_t responsive; /* the voters that respond to the leader */
     uint64_t current;    /* those of them that are not behind */
+    uint64_t down;       /* without a majority: the nodes with a replica that could be started */
+    uint64_t missing;    /* those of them whose replica votes and has its log */
+    uint8_t needed;      /* how many more such voters a majority needs */
     uint8_t n_voters;
     uint8_t wanted;      /* the voters that it should have, given enough nodes */
     uint8_t leader;      /* or HEALTH_NO_LEADER_NODE */
     uint8_t min_in_sync; /* the voters that its Kafka producers need; 0: a majority */
     bool forming;        /* it is new or is changing its leader, and needs none yet */
+    bool starting;       /* it is new, and its first election is overdue */
     bool under_replicated;
     bool migration_stalled;
     bool leaderless; /* only for the metric, which has no exception for `forming` */
@@ -135,7 +142,8 @@ struct health_finding {
     uint64_t nodes, zones;
     uint64_t bytes; /* of the kinds about space: the largest shortage */
     uint32_t n_shards;
-    const struct map_shard *samples[HEALTH_SAMPLES_MAX]; /* the first of the n_shards */
+    uint32_t n_lost; /* of the unavailable shards: those that no start of a node brings back */
+    const struct health_group *samples[HEALTH_SAMPLES_MAX]; /* the first of the n_shards */
 };
 
 struct health_report {
@@ -147,6 +155,9 @@ struct health_report {
 /* Takes time in proportion to the groups' voters. With the status UNKNOWN, the report has only
  * findings about nodes. */
 void health_evaluate(const struct health_input *in, struct health_report *out);
+
+/* Returns true if the group is one of those in the report's finding UNAVAILABLE. */
+bool health_is_unavailable(const struct health_report *report, const struct health_group *g);
 
 const char *health_kind_label(enum health_kind kind);
 Sluice__CheckFinding__Severity health_kind_severity(enum health_kind kind);

@@ -17,7 +17,10 @@ static const struct {
 } texts[HEALTH_KIND_COUNT] = {
     [HEALTH_NO_LEADER] = {"The controller has no leader, or its leader does not respond.",
                           "An election takes a few seconds. Otherwise start the nodes that are "
-                          "down, and check the network."},
+                          "down, and check the network. If a majority of the controller's voters "
+                          "is permanently lost, run 'sluiced --salvage' on the remaining disks, "
+                          "and restore the cluster; see operations/restore-cluster.md in the "
+                          "manual."},
     [HEALTH_UNREPORTED] = {"The controller's leader has no current report from $N.",
                            "Wait a few seconds, and check again."},
     [HEALTH_OLD_VERSION] = {"$N $i running a version that does not report enough for this check.",
@@ -42,7 +45,12 @@ static const struct {
                          "jobs.",
                          "Move the clients to the new cluster. 'sluice store describe' shows the "
                          "alternatives."},
-    [HEALTH_DOWN] = {"$N $i down.", "Start each node, or drain and remove it."},
+    [HEALTH_DOWN] = {"$N $i down.",
+                     "Start each node. If one is permanently lost, recover any shards that have "
+                     "stopped, or else drain and remove it."},
+    [HEALTH_LOST] = {"$N $i declared lost, and not yet replaced.",
+                     "Wait until the replicas are rebuilt, which removes the node. If 'sluice "
+                     "cluster status' shows that they fit nowhere, add a node."},
     [HEALTH_STALLED] = {"$N $i stalled: the process responds, but makes no progress.",
                         "Check the node's disk and its log."},
     [HEALTH_UNSTABLE] = {"$N $i unstable, after several crashes or stalls in a row.",
@@ -70,6 +78,9 @@ static const struct {
                             "Wait. 'sluice cluster status' shows what remains."},
     [HEALTH_LINK_FAILED] = {"Direct links have failed among $N.",
                             "Check the network. 'sluice cluster status' names the links."},
+    [HEALTH_STARTING] = {"The first election is still pending for $G.",
+                         "Many new shards take a while to start. If this persists, run 'sluice "
+                         "cluster status' for the reason."},
     [HEALTH_BEHIND] = {"Replicas of $G are behind or do not respond on $N.",
                        "Wait for them to catch up. If they do not, check the node's log and disk."},
     [HEALTH_UNDER_REPLICATED] = {"There are too few working replicas of $G.",
@@ -115,6 +126,9 @@ static const struct {
                             "($z).",
                             "If this is not intended, use at least three zones, and give each "
                             "stream three or five replicas."},
+    [HEALTH_NO_ZONE] = {"No zone is set on $N, so a shard may have several replicas in one zone "
+                        "without this check noticing.",
+                        "Set 'zone' in each node's configuration, and restart it."},
     [HEALTH_ADDRESS_UNCONFIRMED] =
         {"$N $i waiting for the advertised address to accept a new connection.",
          "After a restart, wait until DNS has the new address."},
@@ -211,7 +225,39 @@ char *health_text_message(const struct health_input *in, enum health_kind kind,
     return message;
 }
 
-const char *health_text_remedy(enum health_kind kind)
+/* The command names every node, however many there are, so that it can be run as it is. */
+static void add_stopped_remedy(struct strbuf *text, const struct health_input *in,
+                               const struct health_finding *f)
 {
-    return texts[kind].remedy;
+    if (f->nodes == 0) {
+        strbuf_puts(text, "Too many replicas are lost, so no start of a node helps. Run 'sluice "
+                          "cluster recover', which first shows what may be lost.");
+        return;
+    }
+    strbuf_puts(text, "Start ");
+    add_field(text, in, f, 'N');
+    strbuf_printf(text, ". If %s permanently lost, run 'sluice cluster recover",
+                  __builtin_popcountll(f->nodes) > 1 ? "they are" : "it is");
+    for (uint64_t rest = f->nodes; rest != 0; rest &= rest - 1) {
+        strbuf_printf(text, " %" PRIu32, in->nodes[__builtin_ctzll(rest)].id);
+    }
+    strbuf_puts(text, "', which first shows what may be lost.");
+    if (f->n_lost > 0) {
+        strbuf_printf(text,
+                      " Even after a start, 'sluice cluster recover' is needed for %" PRIu32
+                      " of the shards, because too many replicas are lost.",
+                      f->n_lost);
+    }
+}
+
+char *health_text_remedy(const struct health_input *in, enum health_kind kind,
+                         const struct health_finding *f)
+{
+    struct strbuf text = {0};
+    if (kind == HEALTH_UNAVAILABLE && (f->nodes != 0 || f->n_lost > 0)) {
+        add_stopped_remedy(&text, in, f);
+    } else {
+        strbuf_puts(&text, texts[kind].remedy);
+    }
+    return strbuf_detach(&text);
 }

@@ -7,6 +7,8 @@
 /* Returns one or two sentences about a finding. The caller frees them. */
 char *health_text_message(const struct health_input *in, enum health_kind kind,
                           const struct health_finding *f);
-const char *health_text_remedy(enum health_kind kind);
+/* Returns what the operator should do about it. The caller frees that. */
+char *health_text_remedy(const struct health_input *in, enum health_kind kind,
+                         const struct health_finding *f);
 
 #endif

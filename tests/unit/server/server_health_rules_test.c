@@ -189,6 +189,28 @@ static void test_the_largest_cluster_has_totals_and_short_lists(void **state)
                                        "of one node (1, 2, 3, 4, 5, 6, 7, 8 or 52 more).");
 }
 
+static void test_a_node_that_was_declared_lost_does_not_count(void **state)
+{
+    (void)state;
+    make_nodes(5, 0);
+    add_group(0x7);
+    struct health_group *g = add_group(0x19);
+    g->down = g->missing = 0x10;
+    g->needed = 2;
+    in.nodes[3].faults = health_bit(HEALTH_LOST);
+    in.nodes[4].faults = health_bit(HEALTH_DOWN);
+    health_evaluate(&in, &report);
+    assert_int_equal(report.status, HEALTH_STATUS(UNAVAILABLE));
+    expect_message(HEALTH_LOST, "Node 4 is declared lost, and not yet replaced.");
+    char *remedy =
+        health_text_remedy(&in, HEALTH_UNAVAILABLE, &report.findings[HEALTH_UNAVAILABLE]);
+    assert_string_equal(remedy, "Start node 5. If it is permanently lost, run 'sluice cluster "
+                                "recover 5', which first shows what may be lost. Even after a "
+                                "start, 'sluice cluster recover' is needed for 1 of the shards, "
+                                "because too many replicas are lost.");
+    free(remedy);
+}
+
 static void test_every_kind_has_a_message_and_a_remedy(void **state)
 {
     (void)state;
@@ -198,7 +220,9 @@ static void test_every_kind_has_a_message_and_a_remedy(void **state)
         char *message = health_text_message(&in, kind, &f);
         assert_null(strchr(message, '$'));
         assert_int_equal(message[strlen(message) - 1], '.');
-        assert_non_null(health_text_remedy(kind));
+        char *remedy = health_text_remedy(&in, kind, &f);
+        assert_int_equal(remedy[strlen(remedy) - 1], '.');
+        free(remedy);
         free(message);
     }
 }
@@ -367,6 +391,7 @@ int main(void)
         cmocka_unit_test(test_space_counts_only_where_a_node_could_rebuild),
         cmocka_unit_test(test_missing_knowledge_is_unknown),
         cmocka_unit_test(test_the_largest_cluster_has_totals_and_short_lists),
+        cmocka_unit_test(test_a_node_that_was_declared_lost_does_not_count),
         cmocka_unit_test(test_every_kind_has_a_message_and_a_remedy),
         cmocka_unit_test(test_random_clusters_match_the_reference),
     };
