@@ -15,6 +15,8 @@ export interface NodeInfo {
   catch_up_seconds: number;
   disk_free: number;
   disk_full: boolean;
+  lost: boolean;
+  voter: boolean;
   stalled: boolean;
   excluded: string;
   bytes_per_s: number;

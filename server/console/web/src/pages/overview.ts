@@ -100,8 +100,11 @@ const columns = (s: ClusterStatus, own: number, nodeAction: NodeAction): Column<
   {
     name: "State",
     cell: (n) => [
-      n.stalled ? tag("stalled", "bad") : tag(n.state.toLowerCase(), states[n.state] ?? ""),
+      n.lost || n.stalled
+        ? tag(n.lost ? "lost" : "stalled", "bad")
+        : tag(n.state.toLowerCase(), states[n.state] ?? ""),
       n.id === s.controller_leader && [" ", tag("controller leader")],
+      n.id !== s.controller_leader && n.voter && [" ", tag("voter")],
       n.excluded && !n.stalled && h("div.quiet", {}, `Excluded from leadership: ${n.excluded}`),
       n.drain && h("div.quiet", {}, n.drain),
     ],
