@@ -128,11 +128,11 @@ const struct map_node *kafka_find_remote_broker(const struct kafka_call *call,
         voters++;
         if (!is_unreachable(l, node->id)) {
             reached++;
-        } else if (kafka_node_is_broker(call, node)) {
+        } else if (kafka_node_address(call, node).port != 0) {
             remote[n_remote++] = node;
         }
     }
-    if (n_remote == 0 || reached > voters / 2 || (shard == NULL && reaches_majority(l))) {
+    if (n_remote == 0 || reached > voters / 2 || reaches_majority(l)) {
         return NULL;
     }
     return remote[env_now_ms(l->env) / REMOTE_CHOICE_MS % n_remote];

@@ -38,10 +38,10 @@ void kafka_dismiss_if_withdrawn(const struct kafka_call *call);
 /* Closes a producer's connection shortly if the cluster was handed over. The client then resolves
  * the broker's name again, which may lead to the new cluster by now. */
 void kafka_dismiss_if_handed_over(const struct kafka_call *call);
-/* If this node reaches no majority of the shard's replicas, returns one with the listener that it
- * does not reach and that is not offline: this node may be the one that is cut off. Otherwise
- * returns NULL. The choice changes over time, because that node may be down. A NULL shard means
- * the controller's voters, and counts only if most nodes are unreachable, too. */
+/* If this node reaches neither a majority of the nodes nor of the shard's replicas, returns a
+ * replica with the listener that it does not reach: this node may be the one that is cut off.
+ * Otherwise returns NULL. The choice changes over time, because that node may be down. A NULL shard
+ * means the controller's voters. */
 const struct map_node *kafka_find_remote_broker(const struct kafka_call *call,
                                                 const struct map_shard *shard);
 /* Returns true if clients see this replica of the shard. Of a stream with a spare replica they see

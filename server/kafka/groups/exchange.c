@@ -8,7 +8,6 @@
 #include "server/control/map_confirm.h"
 #include "server/kafka/groups/requests.h"
 #include "server/kafka/groups/summary.h"
-#include "server/lane/stopped_shards.h"
 #include "server/shard/transaction_steps.h"
 #include "server/tiering/store/lane_store.h"
 
@@ -166,13 +165,6 @@ static int read_reply(struct kafka_group_exchange *x, const Sluice__KafkaCoordin
     return kafka_decode(x->api->response, x->version, body, reply->body.len, x->arena, x->response);
 }
 
-static bool is_coordinator_stopped(const struct kafka_group_exchange *x)
-{
-    const struct lane *l = x->caller.lane;
-    const struct map_stream *s = cluster_map_stream(l->map, x->caller.account, name_stream(x).text);
-    return s != NULL && lane_shard_is_stopped(l, cluster_map_shard(s, 0));
-}
-
 static void on_reply(const struct front_shard_result *result, void *user)
 {
     struct kafka_group_exchange *x = user;
@@ -182,7 +174,6 @@ static void on_reply(const struct front_shard_result *result, void *user)
     } else if (result->unknown) {
         x->done(x, SLUICE_E_UNKNOWN_OUTCOME);
     } else if (code == SLUICE_E_NOT_FOUND || sluice_error_retry(code) != SLUICE_RETRY_NEVER) {
-        x->deadline_ms = is_coordinator_stopped(x) ? 0 : x->deadline_ms;
         retry_or_fail(x, SLUICE_E_NOT_READY);
     } else {
         x->error = result->error;

@@ -385,7 +385,7 @@ STORY(a_relay_stops_reading_when_the_target_does)
 
 /* ---- without any path ---- */
 
-STORY(kafka_clients_are_sent_to_the_side_that_can_have_the_majority)
+STORY(only_the_side_with_a_shards_majority_names_its_kafka_leader)
 {
     open_topic(w, 5);
     unsigned minority = 0, n = 0, outsider = 0;
@@ -406,7 +406,12 @@ STORY(kafka_clients_are_sent_to_the_side_that_can_have_the_majority)
         for (int32_t k = 0; k < r->n_brokers; k++) {
             listed += r->brokers[k].node_id == broker;
         }
-        CHECK(listed == 1 && produces_through(w, (unsigned)broker - 1, numbered(i, 1)));
+        if ((minority >> i & 1) != 0) {
+            CHECK(listed == 1 && produces_through(w, (unsigned)broker - 1, numbered(i, 1)));
+        } else { /* to most of the cluster, the two nodes are dead */
+            CHECK(broker == -1 &&
+                  r->topics->partitions->error_code == KAFKA_E_LEADER_NOT_AVAILABLE);
+        }
         struct kafka_client *admin = kafka_dial(w, (unsigned)r->controller_id - 1);
         CHECK(!controller_alone(w->nodes[admin->node].node->controller));
     }
@@ -426,6 +431,6 @@ int main(void)
         cmocka_unit_test(tls_passes_two_relays_which_serve_only_nodes),
         cmocka_unit_test(a_relay_connects_only_members_to_its_direct_peers),
         cmocka_unit_test(a_relay_stops_reading_when_the_target_does),
-        cmocka_unit_test(kafka_clients_are_sent_to_the_side_that_can_have_the_majority)};
+        cmocka_unit_test(only_the_side_with_a_shards_majority_names_its_kafka_leader)};
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -130,8 +130,6 @@ STORY(a_stopped_coordinator_is_not_available)
     outage_begin(w, &o, SIM_CRASH_KILL);
     c = kafka_dial(w, o.survivor);
     CHECK(find_group(c)->error_code == KAFKA_E_COORDINATOR_NOT_AVAILABLE);
-    r = kafka_await(c, send_commit(c), AT_ONCE_MS);
-    CHECK(r != NULL && r->topics->partitions->error_code != 0);
     outage_end(w, &o);
     CHECK(find_group(c)->error_code == 0);
 }
