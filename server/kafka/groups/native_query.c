@@ -4,6 +4,7 @@
 #include "server/kafka/groups/exchange.h"
 #include "server/kafka/groups/group.h"
 #include "server/kafka/groups/requests.h"
+#include "server/lane/stopped_shards.h"
 #include "server/shard/request.h"
 
 enum { RETRY_AFTER_MS = 100 };
@@ -101,9 +102,15 @@ static void query_coordinators(struct kafka_groups_query *q)
                                               q->message->account};
     q->client = front_client_open_for_lane(caller.lane, caller.caller, caller.account);
     for (unsigned slot = 0; slot < KAFKA_GROUP_STREAMS; slot++) {
-        if ((group[0] != '\0' && kafka_group_slot(group) != slot) ||
-            kafka_group_stream(caller.lane->map, caller.account, slot) == NULL) {
+        const struct map_stream *s = kafka_group_stream(caller.lane->map, caller.account, slot);
+        if ((group[0] != '\0' && kafka_group_slot(group) != slot) || s == NULL) {
             continue;
+        }
+        if (lane_shard_is_stopped(caller.lane, cluster_map_shard(s, 0))) {
+            fail_query(q, SLUICE_E_NOT_READY,
+                       "a coordinator of consumer groups has lost its majority; run 'sluice "
+                       "cluster check' for the remedy");
+            return;
         }
         q->exchanges[slot] = (struct kafka_group_exchange){.caller = caller,
                                                            .client = q->client,

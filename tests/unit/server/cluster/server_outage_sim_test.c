@@ -111,6 +111,36 @@ STORY(a_replica_on_an_empty_disk_does_not_count)
     CHECK(strstr(f->remedy, "Run 'sluice cluster recover'") != NULL);
 }
 
+STORY(the_remedy_recovers_the_shards_and_the_nodes_are_shown_as_lost)
+{
+    const struct outage o = open_cluster(w);
+    create_shards(w, 0, "wide", 1, OUTAGE_NODES); /* its replicas fit nowhere else */
+    outage_begin(w, &o, SIM_CRASH_POWER);
+    const Sluice__CheckFinding *f = find(check(w, o.bystander, false), HEALTH_UNAVAILABLE);
+    Sluice__ClusterRecover m = SLUICE__CLUSTER_RECOVER__INIT;
+    m.nodes = f->nodes;
+    m.n_nodes = f->n_nodes;
+    m.confirm = true;
+    struct client *c = dial(w, o.bystander);
+    for (unsigned attempts = 0;; attempts++) {
+        const struct got *g =
+            client_await(c, client_send(c, FRAME_CLUSTER_RECOVER, &m, NULL, 0), 60000);
+        if (g != NULL && g->kind == FRAME_CLUSTER_RECOVER_REPLY) {
+            break;
+        }
+        CHECK(attempts < 100 && g != NULL && decode(g).code == SLUICE_E_BUSY);
+        run_ms(w, 200);
+    }
+    run_ms(w, OUTAGE_NOTICED_MS);
+    const Sluice__ClusterCheckReply *r = check(w, o.bystander, false);
+    CHECK(r->status == HEALTH_STATUS(DEGRADED) && find(r, HEALTH_DOWN) == NULL);
+    CHECK(find(r, HEALTH_LOST) != NULL && find(r, HEALTH_LOST)->n_nodes == 2);
+    const Sluice__ClusterStatusReply *status = get_status(w, o.bystander);
+    for (size_t i = 0; i < status->n_nodes; i++) {
+        CHECK(status->nodes[i]->lost == (w->nodes[status->nodes[i]->id - 1].node == NULL));
+    }
+}
+
 STORY(no_description_names_a_dead_leader)
 {
     const struct outage o = open_cluster(w);
@@ -205,6 +235,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(the_check_lists_all_stopped_shards_and_their_nodes),
         cmocka_unit_test(a_replica_on_an_empty_disk_does_not_count),
+        cmocka_unit_test(the_remedy_recovers_the_shards_and_the_nodes_are_shown_as_lost),
         cmocka_unit_test(no_description_names_a_dead_leader),
         cmocka_unit_test(new_shards_without_a_leader_are_not_healthy),
         cmocka_unit_test(a_node_without_a_zone_is_a_notice),

@@ -130,6 +130,11 @@ STORY(a_stopped_coordinator_is_not_available)
     outage_begin(w, &o, SIM_CRASH_KILL);
     c = kafka_dial(w, o.survivor);
     CHECK(find_group(c)->error_code == KAFKA_E_COORDINATOR_NOT_AVAILABLE);
+    const Sluice__KafkaGroups list = SLUICE__KAFKA_GROUPS__INIT;
+    struct client *native = dial(w, o.survivor);
+    const struct got *reply =
+        client_await(native, client_send(native, FRAME_KAFKA_GROUPS, &list, NULL, 0), AT_ONCE_MS);
+    CHECK(reply != NULL && decode(reply).code == SLUICE_E_NOT_READY);
     outage_end(w, &o);
     CHECK(find_group(c)->error_code == 0);
 }
