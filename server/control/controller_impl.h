@@ -313,7 +313,7 @@ struct controller {
     struct reconciler rec;
     struct health_space *space;      /* health/health_space.c; NULL until it is needed */
     struct store_control *store;     /* store_control_impl.h */
-    struct recovery *recovery;       /* recovery/recovery.h; NULL unless one is running */
+    struct recovery_run *recovery;   /* recovery/recovery.h; NULL unless one is running */
     struct config_control *config;   /* config/config_leader.c */
     bool closing;
     unsigned closing_left;

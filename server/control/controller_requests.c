@@ -5,7 +5,7 @@
 #include "server/control/controller_impl.h"
 #include "server/control/controller_pools.h"
 #include "server/control/formation/formation.h"
-#include "server/control/formation/replacement.h"
+#include "server/control/formation/join_request.h"
 #include "server/control/iam/iam.h"
 #include "server/control/jobs/jobs.h"
 #include "server/control/keys/keys.h"
@@ -396,32 +396,6 @@ static unsigned replicas_on(const struct cluster_map *map, uint32_t node)
     return n;
 }
 
-/* One more node; known: its number was that of a removed one. 0, or the code with the reason why not. */
-static int may_add(struct call *call, bool known)
-{
-    enum { NODES_ONCE = 16 };
-    const struct cluster_map *map = call->c->map;
-    unsigned n = 0;
-    uint32_t free = 0; /* the lowest number of a removed node: no list of nodes shows it */
-    for (unsigned i = 0; i < map->n_nodes; i++) {
-        n += map->nodes[i].state != NODE_REMOVED;
-        free = free == 0 && map->nodes[i].state == NODE_REMOVED ? map->nodes[i].id : free;
-    }
-    if (!known && map->n_nodes == NODES_MAX) {
-        int end = snprintf(call->reason, sizeof call->reason, "a cluster is limited to %d nodes",
-                           NODES_MAX);
-        if (free != 0) {
-            snprintf(call->reason + end, sizeof call->reason - (size_t)end,
-                     ", including removed ones: reuse the ID of a removed node, such as %u", free);
-        } else {
-            snprintf(call->reason + end, sizeof call->reason - (size_t)end,
-                     ": remove a node and reuse its ID, or use larger nodes");
-        }
-        return SLUICE_E_LIMIT;
-    }
-    return n < NODES_ONCE ? SLUICE_E_OK : controller_level_missing(call->c, FEATURE_LEVEL_MANY_NODES, call->reason, sizeof call->reason);
-}
-
 /* Another member that is reached there: connections to one of them would end at the other. */
 static const struct map_node *other_at(const struct cluster_map *map, const struct map_node *told)
 {
@@ -481,7 +455,9 @@ static void lead_node(struct call *call)
     case SLUICE__NODE_CHANGE__KIND__UNDRAIN:
         e.node.state = n != NULL && must_join_again(call->c, n) ? NODE_JOINING : NODE_ALIVE;
         why = n != NULL && n->state != NODE_DRAINING ? "the node is not draining" : NULL;
-        why = n != NULL && n->lost ? "the node was declared lost: only an empty disk can take its ID" : why;
+        if (n != NULL && n->lost) {
+            why = "the node was declared lost: only an empty disk can take its ID";
+        }
         break;
     case SLUICE__NODE_CHANGE__KIND__REMOVE:
         e.node.state = NODE_REMOVED;
@@ -490,7 +466,7 @@ static void lead_node(struct call *call)
         why = "unknown kind of change";
     }
     sluice__node_change__free_unpacked(m, NULL);
-    int code = why == NULL && e.kind == CONTROLLER_NODE && (n == NULL || n->state == NODE_REMOVED) ? may_add(call, n != NULL) : SLUICE_E_OK;
+    int code = why == NULL && e.kind == CONTROLLER_NODE && (n == NULL || n->state == NODE_REMOVED) ? join_request_check_room(call, n != NULL) : SLUICE_E_OK;
     code = code == SLUICE_E_OK ? addresses_check_level(call->c, &e.node, call->reason) : code;
     if (code != SLUICE_E_OK) {
         call_error(call, code, call->reason);
@@ -514,102 +490,6 @@ static void lead_node(struct call *call)
         call_error(call, SLUICE_E_IN_USE, call->reason);
     } else if (e.node.state != NODE_REMOVED || !voters_delay_removal(call, e.node.id)) {
         call_propose(call, &e, node_applied);
-    }
-}
-
-/* ---- joining (formation.h) ---- */
-
-static void join_applied(struct call *call, const struct controller_result *r)
-{
-    const struct cluster_map *map = call->c->map;
-    Sluice__FormReply m = SLUICE__FORM_REPLY__INIT;
-    Sluice__NodeInfo nodes[NODES_MAX];
-    Sluice__NodeInfo *list[NODES_MAX];
-    char addresses[NODES_MAX][ADDRESS_TEXT_MAX];
-    m.formed = true;
-    m.cluster_id = (ProtobufCBinaryData){.len = 16, .data = (uint8_t *)map->cluster_id};
-    m.accepted = r->code == SLUICE_E_OK;
-    m.controller_generation = r->generation;
-    for (unsigned i = 0; i < map->n_nodes; i++) {
-        sluice__node_info__init(&nodes[i]);
-        address_format(&map->nodes[i].address, addresses[i]);
-        nodes[i].id = map->nodes[i].id;
-        nodes[i].address = addresses[i];
-        nodes[i].state = map->nodes[i].lost ? SLUICE__NODE_INFO__STATE__DRAINING /* an empty disk may join */
-                                            : (Sluice__NodeInfo__State)map->nodes[i].state;
-        nodes[i].incarnation = map->nodes[i].incarnation;
-        list[i] = &nodes[i];
-    }
-    m.n_nodes = map->n_nodes;
-    m.nodes = list;
-    call_answer(call, FRAME_FORM_REPLY, &m);
-}
-
-/* A node that was told to join is added first; then its wish is looked at again. */
-static void join_added(struct call *call, const struct controller_result *r)
-{
-    if (r->code != SLUICE_E_OK) {
-        call_error(call, r->code, NULL);
-    } else {
-        call_lead(call);
-    }
-}
-
-/* The node has been started again since: its wish of then, which waited here for a leader, would take away a replica that it may have kept (node_loss.c). */
-static bool wish_is_old(const struct controller *c, const Sluice__Form *m)
-{
-    const struct links_memory *now = links_recall(groups_links(c->o.groups), m->node, 0);
-    return !m->blank && now != NULL && now->incarnation > m->incarnation;
-}
-
-static void lead_form(struct call *call)
-{
-    struct controller *c = call->c;
-    bool add = false, admitted = false;
-    Sluice__Form *m = sluice__form__unpack(unpack_memory(), call->len, call->message);
-    struct controller_entry e = {.kind = CONTROLLER_NODE_LIFE};
-    bool ok = m != NULL && m->node > 0 && m->node <= 65535 && m->n_nodes == 1 && m->nodes[0]->id == m->node && m->incarnation > 0;
-    controller_fresh_map(c);
-    bool old = ok && wish_is_old(c, m);
-    bool same = ok && m->cluster_id.len == 16 && memcmp(m->cluster_id.data, c->map->cluster_id, 16) == 0;
-    int code = same ? replacement_check(c, m, call->reason) : SLUICE_E_OK;
-    if (ok) {
-        const Sluice__NodeInfo *n = m->nodes[0];
-        e.node.id = m->node;
-        e.incarnation = m->incarnation;
-        e.life = m->blank ? LIFE_BLANK : LIFE_CONTROLLER_LOST;
-        ok = address_parse(n->address, &e.node.address) && strlen(n->zone) < sizeof e.node.zone &&
-             strlen(n->kinesis) < sizeof e.node.kinesis && strlen(n->admin) < sizeof e.node.admin;
-        snprintf(e.node.zone, sizeof e.node.zone, "%s", n->zone);
-        snprintf(e.node.kinesis, sizeof e.node.kinesis, "%s", n->kinesis);
-        snprintf(e.node.admin, sizeof e.node.admin, "%s", n->admin);
-        const struct map_node *known = cluster_map_node(c->map, m->node);
-        add = n->state == SLUICE__NODE_INFO__STATE__JOINING && known == NULL; /* one that was removed comes back only when somebody adds it */
-        admitted = known != NULL && (known->lost ? m->blank : known->state != NODE_REMOVED);
-    }
-    if (m != NULL) {
-        sluice__form__free_unpacked(m, NULL);
-    }
-    code = ok && same && !old && add ? may_add(call, false) : code;
-    code = same && code == SLUICE_E_OK ? addresses_check_level(c, &e.node, call->reason) : code;
-    if (code != SLUICE_E_OK) {
-        call_error(call, code, call->reason);
-    } else if (!ok) {
-        call_error(call, SLUICE_E_INVALID,
-                   "a join request must include the node's ID, address and incarnation");
-    } else if (!same) {
-        call_error(call, SLUICE_E_WRONG_CLUSTER, NULL);
-    } else if (old) {
-        call_error(call, SLUICE_E_REFUSED, "a later incarnation of this node has already joined");
-    } else if (add) {
-        e.kind = CONTROLLER_NODE;
-        call_propose(call, &e, join_added);
-    } else if (!admitted) {
-        call_error(call, SLUICE_E_NOT_FOUND, "this node is not a member of the cluster");
-    } else if (controller_proposing(c, CONTROLLER_NODE_LIFE) || recovery_is_running(c)) {
-        call_wait(call); /* a shard may survive either replacement, but not both */
-    } else {
-        call_propose(call, &e, join_applied);
     }
 }
 
@@ -671,7 +551,7 @@ void call_lead(struct call *call)
         lead_log_group_change(call);
         break;
     case FRAME_FORM:
-        lead_form(call);
+        join_request_lead(call);
         break;
     case FRAME_CLUSTER_RECOVER:
         recovery_lead(call);

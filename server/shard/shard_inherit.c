@@ -12,6 +12,7 @@
 #include "sluice.pb-c.h"
 
 enum { PAGE_TIMEOUT_MS = 1000, PAGE_RETRY_MS = 11000, WARN_INTERVAL_MS = 10000 };
+_Static_assert((int)DEDUPE_KAFKA_FORGOTTEN == MAP_PRODUCERS_FORGOTTEN, "a recovery stores it");
 
 struct shard_inheritance {
     struct front_shard_call *call; /* in flight, or NULL */

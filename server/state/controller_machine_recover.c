@@ -7,7 +7,6 @@
 #include "proto/base.h"
 #include "proto/error.h"
 #include "proto/internal_stream.h"
-#include "server/shard/dedupe.h"
 #include "server/state/map/map_migration.h"
 #include "server/state/map/partition_chains.h"
 #include "server/state/restore/recovery_record.h"
@@ -145,7 +144,7 @@ static void end_shard(const struct controller_machine *m, struct map_stream *s,
     }
     shard->ended_offset = r->end;
     if (!r->complete && s->n_partitions > 0) {
-        shard->kafka_producers = DEDUPE_KAFKA_FORGOTTEN; /* their last sequences may be lost */
+        shard->kafka_producers = MAP_PRODUCERS_FORGOTTEN; /* their last sequences may be lost */
     }
 }
 

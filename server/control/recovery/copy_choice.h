@@ -1,4 +1,4 @@
-/* copy_choice.h: decides whether a shard has stopped for good, and which copy continues it. Pure. */
+/* copy_choice.h: decides whether a shard has stopped for good, and which copy continues it. */
 #ifndef SLUICE_RECOVERY_COPY_CHOICE_H
 #define SLUICE_RECOVERY_COPY_CHOICE_H
 

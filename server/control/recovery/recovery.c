@@ -28,7 +28,7 @@ enum {
     PROPOSALS_MAX = 16
 };
 
-struct recovery {
+struct recovery_run {
     struct survey_request request;
     bool confirm;
     bool is_out_of_contact; /* a survey has found no contact with the declared nodes */
@@ -44,7 +44,7 @@ struct recovery {
     Sluice__ClusterRecoverReply *reply;
 };
 
-static void end_survey(struct recovery *x)
+static void end_survey(struct recovery_run *x)
 {
     survey_release(x->survey);
     x->survey = NULL;
@@ -62,7 +62,7 @@ static void drop_run(struct controller *c)
 
 static void finish_run(struct controller *c, int code, const char *err)
 {
-    struct recovery *x = c->recovery;
+    struct recovery_run *x = c->recovery;
     x->code = code;
     err_set(x->err, "%s", err);
     x->finished_ms = controller_now(c);
@@ -72,7 +72,7 @@ static void finish_run(struct controller *c, int code, const char *err)
 /* Starts another survey in a moment. Once the run has been stuck for `limit_ms`, it fails. */
 static void survey_again(struct controller *c, uint64_t limit_ms, const char *obstacle)
 {
-    struct recovery *x = c->recovery;
+    struct recovery_run *x = c->recovery;
     if (controller_now(c) >= x->progress_ms + limit_ms) {
         finish_run(c, SLUICE_E_REFUSED, obstacle);
     } else {
@@ -87,7 +87,7 @@ static void survey_again(struct controller *c, uint64_t limit_ms, const char *ob
 static void on_applied(void *arg, int code, const struct controller_result *r)
 {
     struct controller *c = arg;
-    struct recovery *x = c->recovery;
+    struct recovery_run *x = c->recovery;
     if (x != NULL && x->proposals > 0) {
         x->proposals--;
         x->request.map_version = controller_machine_index(c->machine);
@@ -107,7 +107,7 @@ static bool propose_entry(struct controller *c, struct controller_entry *e)
 /* Returns true if all nodes had been declared before the survey. */
 static bool declare_nodes(struct controller *c)
 {
-    struct recovery *x = c->recovery;
+    struct recovery_run *x = c->recovery;
     bool are_declared = true;
     for (size_t i = 0; i < x->request.n_nodes; i++) {
         const struct map_node *n = cluster_map_node(x->survey->map, x->request.nodes[i]);
@@ -156,7 +156,7 @@ static void propose_choice(struct controller *c, const struct map_shard *m,
 
 static void propose_choices(struct controller *c)
 {
-    struct recovery *x = c->recovery;
+    struct recovery_run *x = c->recovery;
     for (; x->next_choice < x->survey->n_shards && x->proposals < PROPOSALS_MAX; x->next_choice++) {
         if (x->choices[x->next_choice].verdict == COPY_CHOSEN) {
             propose_choice(c, x->survey->shards[x->next_choice].shard, &x->choices[x->next_choice]);
@@ -174,7 +174,7 @@ static void propose_choices(struct controller *c)
 /* Fills in the choices. Returns 0, or for how long the obstacle in `err` is worth waiting. */
 static uint64_t choose_copies(struct controller *c, bool *is_settling, char err[ERR_MAX])
 {
-    struct recovery *x = c->recovery;
+    struct recovery_run *x = c->recovery;
     const struct survey *survey = x->survey;
     const struct backup_table *backup = NULL;
     enum store_backup_access access = store_backup_sections(c, &backup, err);
@@ -219,7 +219,7 @@ static uint64_t choose_copies(struct controller *c, bool *is_settling, char err[
 
 static void finish_with_report(struct controller *c)
 {
-    struct recovery *x = c->recovery;
+    struct recovery_run *x = c->recovery;
     const struct backup_table *unused;
     char note[ERR_MAX], title[STREAM_TITLE_MAX];
     x->reply = recovery_report_new();
@@ -246,7 +246,7 @@ static void finish_with_report(struct controller *c)
     finish_run(c, SLUICE_E_OK, "");
 }
 
-static bool has_chosen_copies(const struct recovery *x)
+static bool has_chosen_copies(const struct recovery_run *x)
 {
     for (size_t i = 0; i < x->survey->n_shards; i++) {
         if (x->choices[i].verdict == COPY_CHOSEN) {
@@ -260,7 +260,7 @@ static bool has_chosen_copies(const struct recovery *x)
  * are chosen again afterward, when no declared node can change them (V1). */
 static void act_on_survey(struct controller *c)
 {
-    struct recovery *x = c->recovery;
+    struct recovery_run *x = c->recovery;
     char err[ERR_MAX] = "";
     bool is_settling = false;
     uint64_t wait_ms = choose_copies(c, &is_settling, err);
@@ -322,7 +322,7 @@ static void start_survey(struct controller *c)
 
 void recovery_tick(struct controller *c)
 {
-    struct recovery *x = c->recovery;
+    struct recovery_run *x = c->recovery;
     if (x == NULL) {
         return;
     }
@@ -360,7 +360,7 @@ bool recovery_declares_node(const struct controller *c, uint32_t node)
 /* ---- the request ---- */
 
 /* Lists the nodes in the map's order, so that equal requests are recognized. */
-static int read_request(struct call *call, struct recovery *out)
+static int read_request(struct call *call, struct recovery_run *out)
 {
     struct controller *c = call->c;
     const struct cluster_map *map = controller_fresh_map(c);
@@ -397,7 +397,7 @@ static int read_request(struct call *call, struct recovery *out)
     return code;
 }
 
-static bool is_same_request(const struct recovery *a, const struct recovery *b)
+static bool is_same_request(const struct recovery_run *a, const struct recovery_run *b)
 {
     return a->confirm == b->confirm &&
            memcmp(a->request.nodes, b->request.nodes, sizeof a->request.nodes) == 0;
@@ -406,7 +406,7 @@ static bool is_same_request(const struct recovery *a, const struct recovery *b)
 void recovery_lead(struct call *call)
 {
     struct controller *c = call->c;
-    struct recovery wanted = {0};
+    struct recovery_run wanted = {0};
     int code = read_request(call, &wanted);
     if (code != SLUICE_E_OK) {
         call_error(call, code, call->reason);
@@ -415,7 +415,7 @@ void recovery_lead(struct call *call)
     if (c->recovery == NULL) {
         c->recovery = memcpy(xmalloc(sizeof wanted), &wanted, sizeof wanted);
     }
-    const struct recovery *x = c->recovery;
+    const struct recovery_run *x = c->recovery;
     if (x->finished_ms != 0 && is_same_request(x, &wanted)) {
         if (x->code == SLUICE_E_OK) {
             call_answer(call, FRAME_CLUSTER_RECOVER_REPLY, x->reply);
