@@ -175,6 +175,8 @@ static bool refresh_leases(struct application *a)
     uint64_t wall_ms = env_wall_ms(s->lane->env);
     a->leases->decided_before_ms =
         wall_ms - min_u64(wall_ms, s->lane->settings.kafka_transaction_max_ms);
+    const struct map_shard *m = cluster_map_shard_by_group(map, s->group_id);
+    a->leases->recoveries = m != NULL ? m->recovery.number : 0;
     if (a->leases->map != map) {
         a->leases->map_ms = env_now_ms(s->lane->env);
         a->leases->keep_deleted_ms = lane_store_keep_deleted_ms(s->lane);

@@ -103,6 +103,7 @@ struct leases {
      * long as the backup can restore it. */
     uint64_t map_ms, keep_deleted_ms;
     uint64_t decided_before_ms; /* set by the owner: earlier transactions have timed out */
+    uint32_t recoveries;        /* set by the owner: how often its own shard has been recovered */
     /* The application's own state. `run` is 0 until the first worker syncs; each reset increments
      * it. */
     uint64_t run, version;

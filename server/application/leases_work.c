@@ -333,17 +333,20 @@ void leases_plan(struct leases *t, uint64_t now_ms)
     free(workers);
 }
 
-/* After a restore, fences and workers may know counters that the restored leases lack. */
-static uint64_t first_counter(const struct cluster_map *map)
+/* After a restore or a recovery, fences and workers may know counters that the leases lack. A
+ * restore's jump passes those of 31 recoveries. */
+static uint64_t first_counter(const struct leases *t)
 {
     enum { JUMP_BITS = 20, JUMPS_MAX = 4000 }; /* a fence's epoch has 32 bits */
-    return min_u64(map->restored_owner, JUMPS_MAX) << JUMP_BITS;
+    enum { RECOVERY_BITS = 15, RECOVERIES_MAX = 1000 };
+    return (min_u64(t->map->restored_owner, JUMPS_MAX) << JUMP_BITS) +
+           (min_u64(t->recoveries, RECOVERIES_MAX) << RECOVERY_BITS);
 }
 
 void lease_raise_counter(struct leases *t, struct application_lease *l)
 {
     l->listed_in_sync = 0;
-    l->counter = max_u64(l->counter, first_counter(t->map)) + 1;
+    l->counter = max_u64(l->counter, first_counter(t)) + 1;
     l->holder_counts = (struct lease_counts){0};
     lease_mark_changed(t, l);
 }
@@ -492,7 +495,7 @@ int leases_reset(struct leases *t, const Sluice__Position *start, uint64_t wall_
     int code = set_start_position(t, start, wall_ms, err);
     if (code == 0) {
         /* A destination may have seen the next runs before a restore, and would drop repeats. */
-        t->run = max_u64(t->run, first_counter(t->map)) + 1;
+        t->run = max_u64(t->run, first_counter(t)) + 1;
         t->changed = t->plan_dirty = t->offsets_due = true;
     }
     return code;

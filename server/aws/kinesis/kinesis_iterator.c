@@ -21,7 +21,7 @@ struct iterate {
     char sequence[SEQNO_TEXT_MAX];
     char stream[NAME_MAX_LEN + 1];
     bool for_get_records;
-    bool may_be_restored; /* a restore can have discarded the record of the sequence number */
+    bool may_be_restored; /* a restore or a recovery can have lost the sequence number's record */
 };
 
 bool call_iterator_seal(struct call *c, struct aws_iterator *it, char out[AWS_ITERATOR_SIZE])
@@ -228,7 +228,8 @@ void kinesis_GetShardIterator(struct call *c)
     *g = (struct iterate){.call = c, .from = from, .it = {.shard = shard->shard, .position = AWS_POSITION_TRIM_HORIZON}};
     memcpy(g->it.stream, s->id, sizeof g->it.stream);
     memcpy(g->stream, s->name, sizeof g->stream);
-    g->may_be_restored = shard->origin.restored || shard->shard < s->replacing_below;
+    g->may_be_restored = shard->origin.restored || shard->recovery.number > 0 ||
+                         shard->shard < s->replacing_below;
     if (from == TRIM_HORIZON) {
         answer(g);
     } else if ((from != AT_SEQUENCE_NUMBER && from != AFTER_SEQUENCE_NUMBER) || sequence_ok(g, shard, sequence)) {
