@@ -6,8 +6,6 @@
  * in this term (F18). */
 #include "server/shard/shard_transactions.h"
 
-#include <inttypes.h>
-
 #include "server/lane/intake.h"
 #include "server/shard/shard_freeze.h"
 #include "server/shard/shard_walks.h"
@@ -395,12 +393,17 @@ static void on_checked(Sluice__TransactionStepReply reply, void *user)
     struct coordinator_query *q = user;
     struct shard *s = q->shard;
     const struct transaction_key *current = find_current(s, q->key.producer);
-    const struct shard_entry end = {.kind = SHARD_ENTRY_END, .transaction = q->key};
-    if (reply.result == SLUICE__TRANSACTION_STEP_REPLY__RESULT__UNKNOWN && current != NULL &&
-        current->serial == q->key.serial && propose_marker(s, end, NULL) == 0) {
-        s->lane->metrics.transaction_orphans_total++;
-        log_warn(&s->lane->log, "aborting a transaction that its coordinator does not know",
-                 "group=%" PRIu64 " producer=%" PRId64, s->group_id, q->key.kafka_producer);
+    const struct open_transaction *open = transactions_find(s->state.transactions, q->key.producer);
+    const bool commit = reply.result == SLUICE__TRANSACTION_STEP_REPLY__RESULT__COMMITTED;
+    const struct shard_entry end = {
+        .kind = SHARD_ENTRY_END, .transaction = q->key, .commit = commit};
+    if (transaction_check_is_final(reply.result) && open != NULL && current != NULL &&
+        current->serial == q->key.serial && !(commit && shard_is_frozen(s)) && /* M1 */
+        propose_marker(s, end, NULL) == 0) {
+        const Sluice__TransactionStep check = {.transactional_id = open->id,
+                                               .producer_id = q->key.kafka_producer,
+                                               .serial = q->key.serial};
+        transaction_check_report(s->lane, s->group_id, &check, reply.result);
     }
     close_query(q, 0, NULL);
 }

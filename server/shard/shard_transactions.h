@@ -23,7 +23,7 @@ bool shard_transactions_admit(struct shard *s, struct request *r);
 void shard_transactions_end(struct shard *s, struct request *r);
 /* Applies BEGIN or END. */
 void shard_transactions_apply(struct shard *s, const struct shard_entry *e);
-/* Aborts the transactions that their coordinators do not know (X3). Call it every few seconds. */
+/* Ends the transactions for which no END will come (X3, X15). Call it every few seconds. */
 void shard_transactions_check(struct shard *s);
 /* Cancels the requests to coordinators, and rejects the puts that wait for them. */
 void shard_transactions_stop(struct shard *s);

@@ -1,6 +1,7 @@
 /* See transaction_steps.h. */
 #include "server/shard/transaction_steps.h"
 
+#include <inttypes.h>
 #include <stdio.h>
 
 #include "proto/md5.h"
@@ -80,6 +81,30 @@ struct transaction_step_call *transaction_step_send(struct lane *l, const char *
         .kind = FRAME_KAFKA_COORDINATE, .message = &m.base, .timeout_ms = STEP_TIMEOUT_MS};
     c->call = node_call(l, &request, 0, on_step_reply, c);
     return c;
+}
+
+bool transaction_check_is_final(Sluice__TransactionStepReply__Result result)
+{
+    return result == SLUICE__TRANSACTION_STEP_REPLY__RESULT__UNKNOWN ||
+           result == SLUICE__TRANSACTION_STEP_REPLY__RESULT__FENCED ||
+           result == SLUICE__TRANSACTION_STEP_REPLY__RESULT__COMMITTED;
+}
+
+void transaction_check_report(struct lane *l, uint64_t group, const Sluice__TransactionStep *check,
+                              Sluice__TransactionStepReply__Result result)
+{
+    const char *message = "aborting a transaction whose end this shard has missed";
+    if (result == SLUICE__TRANSACTION_STEP_REPLY__RESULT__COMMITTED) {
+        message = "committing a transaction whose end this shard has missed; it may be incomplete";
+    } else if (result == SLUICE__TRANSACTION_STEP_REPLY__RESULT__UNKNOWN) {
+        message = "aborting a transaction that its coordinator does not know";
+        l->metrics.transaction_orphans_total++;
+    }
+    char id[TRANSACTIONAL_ID_MAX + 1];
+    log_write(&l->log, LOG_WARN, message,
+              "group=%" PRIu64 " producer=%" PRId64 " id=\"%s\" serial=%" PRIu64, group,
+              check->producer_id, log_quoted(id, sizeof id, check->transactional_id),
+              check->serial);
 }
 
 void transaction_step_free(struct transaction_step_call *c)

@@ -21,6 +21,13 @@ typedef void (*transaction_step_cb)(Sluice__TransactionStepReply reply, void *us
 struct transaction_step_call *transaction_step_send(struct lane *l, const char *account,
                                                     Sluice__TransactionStep *step,
                                                     transaction_step_cb cb, void *user);
+/* Returns true if CHECK has shown that no END will come. The participant then ends the transaction
+ * itself, and commits it only if the result is COMMITTED. FENCED means that it was aborted. */
+bool transaction_check_is_final(Sluice__TransactionStepReply__Result result);
+/* Logs and counts that a participant in this Raft group has ended a transaction after CHECK. */
+void transaction_check_report(struct lane *l, uint64_t group, const Sluice__TransactionStep *check,
+                              Sluice__TransactionStepReply__Result result);
+
 /* Frees a call, and cancels it if it is in flight. NULL is allowed. */
 void transaction_step_free(struct transaction_step_call *c);
 

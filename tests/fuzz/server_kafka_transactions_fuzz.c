@@ -1,5 +1,6 @@
 /* The stored items of transactional ids. The input is a list of keys and values with u32 lengths.
- * Items that load are written back unchanged, and their transactions end. */
+ * Items that load are written back unchanged, except for their version, and their transactions
+ * end. */
 #include "server/kafka/transactions/capacity.h"
 #include "server/kafka/transactions/items.h"
 #include "tests/fuzz/fuzz.h"
@@ -22,7 +23,9 @@ static void check_round_trip(struct kafka_transactions *t, const uint8_t *data, 
     sluice_assert(writes.n == t->ids.n);
     for (size_t i = 0; i < writes.n; i++) {
         const struct kafka_group_write *w = writes.at[i];
-        sluice_assert(memmem(data, size, w->value.data, w->value.len) != NULL);
+        const struct kafka_transaction *x = t->ids.at[i];
+        size_t added = t->has_decisions && x->recoveries == 0 && x->decisions.n == 0 ? 5 : 0;
+        sluice_assert(memmem(data, size, w->value.data + 1, w->value.len - 1 - added) != NULL);
     }
     kafka_group_writes_free(&writes);
 }
@@ -38,6 +41,8 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     struct kafka_transaction_pools pools = {0};
     kafka_transaction_pools_init(&pools, NULL);
     struct kafka_transactions *t = kafka_transactions_new("000000000000", &pools);
+    struct cluster_map *map = cluster_map_new();
+    t->map = map;
     t->wall_ms = UINT64_MAX;
     if (kafka_transactions_load(t, read_item, &(struct cursor){.p = data, .left = size})) {
         check_round_trip(t, data, size);
@@ -48,6 +53,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     }
     struct kafka_group_ops none = STAILQ_HEAD_INITIALIZER(none);
     kafka_transactions_free(t, &none);
+    cluster_map_unref(map);
     sluice_assert(pools.id_bytes.used == 0);
     kafka_transaction_pools_deinit(&pools);
     return 0;

@@ -7,6 +7,7 @@
 #include "server/kafka/groups/lag.h"
 #include "server/kafka/groups/offsets.h"
 #include "server/kafka/groups/participant.h"
+#include "server/kafka/groups/recovery.h"
 #include "server/kafka/groups/requests.h"
 #include "server/kafka/groups/shares.h"
 #include "server/kafka/groups/summary.h"
@@ -83,10 +84,18 @@ static void prepare_groups(struct kafka_coordinator *loop)
     t->keep_deleted_ms = lane_store_keep_deleted_ms(s->lane);
 }
 
-static struct kafka_group_list collect_groups(struct kafka_coordinator *loop, bool expiry_due)
+/* Returns the table for `apply` or `collect`, which alone may change it. */
+static struct kafka_groups *table_for_batch(struct kafka_coordinator *loop)
 {
     struct kafka_groups *t = groups_of(loop)->table;
-    kafka_participant_abort_orphans(&groups_of(loop)->participant, t);
+    kafka_groups_follow_recovery(t, cluster_map_shard_by_group(t->map, loop->shard->group_id));
+    return t;
+}
+
+static struct kafka_group_list collect_groups(struct kafka_coordinator *loop, bool expiry_due)
+{
+    struct kafka_groups *t = table_for_batch(loop);
+    kafka_participant_end_orphans(&groups_of(loop)->participant, t);
     /* Timeouts come last, so that a slow batch does not expel members whose heartbeats waited. */
     if (t->deadline_ms <= t->now_ms) {
         kafka_groups_tick(t);
@@ -215,7 +224,7 @@ static void apply_query(struct kafka_coordinator_request *q, struct kafka_groups
 
 static void apply_group_request(struct kafka_coordinator_request *q)
 {
-    struct kafka_groups *t = groups_of(q->coordinator)->table;
+    struct kafka_groups *t = table_for_batch(q->coordinator);
     const struct lane *l = q->caller.lane;
     if (q->message->query != NULL) {
         apply_query(q, t);

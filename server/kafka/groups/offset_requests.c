@@ -68,6 +68,9 @@ static int16_t validate_commit(struct kafka_group *g, const struct kafka_group_o
     if (generation < 0 && g->members.n == 0) {
         return 0;
     }
+    if (kafka_group_is_new(g) && g->table->recoveries > 0) {
+        return KAFKA_E_UNKNOWN_MEMBER_ID; /* the group may be lost, so its members join again */
+    }
     if (kafka_group_is_new(g)) {
         return op->version >= COMMIT_HAS_EPOCH_VERSION ? KAFKA_E_GROUP_ID_NOT_FOUND
                                                        : KAFKA_E_ILLEGAL_GENERATION;

@@ -1,8 +1,6 @@
 /* See participant.h. */
 #include "server/kafka/groups/participant.h"
 
-#include <inttypes.h>
-
 #include "server/kafka/groups/pending_offsets.h"
 #include "server/kafka/groups/summary.h"
 #include "server/shard/transaction_steps.h"
@@ -21,6 +19,7 @@ struct kafka_orphan_check {
     struct kafka_group_participant *participant;
     const char *account;
     Sluice__TransactionStep step; /* owns its id and group */
+    Sluice__TransactionStepReply__Result result;
     struct transaction_step_call *call;
 };
 
@@ -159,7 +158,9 @@ static void on_group_checked(Sluice__TransactionStepReply reply, void *user)
     LIST_REMOVE(check, others);
     p->n_sent--;
     send_checks(p);
-    if (reply.result == SLUICE__TRANSACTION_STEP_REPLY__RESULT__UNKNOWN) {
+    if (transaction_check_is_final(reply.result)) {
+        check->result = reply.result;
+        check->step.commit = reply.result == SLUICE__TRANSACTION_STEP_REPLY__RESULT__COMMITTED;
         LIST_INSERT_HEAD(&p->orphans, check, others);
         kafka_coordinator_wake(p->loop);
     } else {
@@ -213,16 +214,13 @@ void kafka_participant_check(struct kafka_group_participant *p, const struct kaf
     send_checks(p);
 }
 
-void kafka_participant_abort_orphans(struct kafka_group_participant *p, struct kafka_groups *t)
+void kafka_participant_end_orphans(struct kafka_group_participant *p, struct kafka_groups *t)
 {
     struct lane *l = p->loop->shard->lane;
     const struct kafka_orphan_check *check = LIST_FIRST(&p->orphans);
     for (; check != NULL; check = LIST_NEXT(check, others)) {
         if (apply_end(p, t, &check->step)) {
-            l->metrics.transaction_orphans_total++;
-            log_warn(&l->log, "aborting a transaction that its coordinator does not know",
-                     "group=%" PRIu64 " producer=%" PRId64, p->loop->shard->group_id,
-                     check->step.producer_id);
+            transaction_check_report(l, p->loop->shard->group_id, &check->step, check->result);
         }
     }
     free_checks(&p->orphans);

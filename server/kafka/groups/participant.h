@@ -28,8 +28,8 @@ void kafka_participant_end(struct kafka_group_participant *p, struct kafka_group
 
 /* Queries the coordinators of all open transactions, unless the previous pass is running (X3). */
 void kafka_participant_check(struct kafka_group_participant *p, const struct kafka_groups *t);
-/* Aborts the transactions that their coordinators do not know. Call it within a batch. */
-void kafka_participant_abort_orphans(struct kafka_group_participant *p, struct kafka_groups *t);
+/* Ends the transactions for which no END will come. Call it within a batch. */
+void kafka_participant_end_orphans(struct kafka_group_participant *p, struct kafka_groups *t);
 /* Cancels the checks. Call it before the table is freed. */
 void kafka_participant_cancel_checks(struct kafka_group_participant *p);
 

@@ -124,6 +124,7 @@ struct kafka_group *kafka_group_open(struct kafka_groups *t, const char *name)
         g = xcalloc(1, sizeof *g);
         g->table = t;
         g->name = xstrdup(name);
+        g->generation = t->first_generation;
         g->protocol_type = xstrdup("");
         g->protocol = xstrdup("");
         kafka_group_resize(g, 0, KAFKA_ITEM_COST + strlen(name));

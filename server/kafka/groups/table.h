@@ -115,6 +115,10 @@ struct kafka_groups {
     struct kafka_group_pools *pools;            /* shares.h; optional; set before loading */
     struct kafka_group_op *op;                  /* that is being applied, or NULL */
 
+    /* For recovery.h. */
+    uint32_t recoveries;      /* of the shard, as far as the table has followed them */
+    int32_t first_generation; /* of a new group */
+
     /* The items of transactions (items.c). */
     uint64_t last_number;
     struct kafka_group_list decisions, late_removals; /* the first and last writes of a batch */

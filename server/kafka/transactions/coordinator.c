@@ -7,6 +7,7 @@
 #include "server/kafka/transactions/operations.h"
 #include "server/kafka/transactions/request_fields.h"
 #include "server/shard/shard_freeze.h"
+#include "server/state/map/map_recovery.h"
 
 enum { LOG_PERIOD_MS = 10000, LINES_PER_PERIOD = 100 };
 
@@ -23,13 +24,19 @@ static void report_event(void *arg, const struct kafka_transaction *x,
         [KAFKA_TRANSACTION_TIMED_OUT] = "aborting a Kafka transaction after its timeout",
         [KAFKA_TRANSACTION_TOO_LARGE] = "aborting a Kafka transaction with too many participants",
         [KAFKA_TRANSACTION_RESTORED] = "aborting a Kafka transaction whose stream was restored",
+        [KAFKA_TRANSACTION_COORDINATOR_RECOVERED] =
+            "aborting a Kafka transaction whose coordinator was recovered without a decision",
+        [KAFKA_TRANSACTION_PARTICIPANT_RECOVERED] =
+            "aborting a Kafka transaction whose shard or group was recovered",
+        [KAFKA_TRANSACTION_INCOMPLETE] =
+            "a committed Kafka transaction may lack records or offsets in a recovered shard",
         [KAFKA_TRANSACTION_EVICTED] = "evicting an idle transactional id: its coordinator is full"};
     struct kafka_transaction_coordinator *c = arg;
     struct lane *l = c->loop.shard->lane;
     const bool committed = e == KAFKA_TRANSACTION_COMMITTED;
     const bool evicted = e == KAFKA_TRANSACTION_EVICTED;
     l->metrics.transactions_committed_total += committed;
-    l->metrics.transactions_aborted_total += !committed && !evicted;
+    l->metrics.transactions_aborted_total += !committed && e < KAFKA_TRANSACTION_INCOMPLETE;
     l->metrics.transactions_timed_out_total += e == KAFKA_TRANSACTION_TIMED_OUT;
     l->metrics.transactional_ids_evicted_total += evicted;
     if (messages[e] != NULL && log_limit_ok(&c->log_limits[e], c->table->now_ms,
@@ -54,6 +61,8 @@ static void prepare_transactions(struct kafka_coordinator *loop)
     t->expiry_ms = shard_expiry_time(s);
     t->timeout_max_ms = (uint32_t)s->lane->settings.kafka_transaction_max_ms;
     t->refuses_commits = handover_phase_of(shard_handover(s)) != HANDOVER_NONE;
+    const struct map_shard *own = cluster_map_shard_by_group(t->map, s->group_id);
+    t->recoveries = map_shard_may_have_lost(own) ? own->recovery.number : 0;
 }
 
 static struct kafka_group_list collect_transactions(struct kafka_coordinator *loop, bool expiry_due)
@@ -71,6 +80,7 @@ static struct kafka_group_list collect_transactions(struct kafka_coordinator *lo
 void kafka_transactions_deliver(void *coordinator)
 {
     struct kafka_transaction_coordinator *c = coordinator;
+    c->table->map = c->loop.shard->lane->map;
     uint64_t resume_ms = kafka_deliveries_run(c->deliveries);
     c->deadline_ms = min_u64(c->table->deadline_ms, resume_ms);
     kafka_commit_pause_check(c);

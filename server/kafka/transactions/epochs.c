@@ -3,26 +3,39 @@
 #include "proto/error.h"
 #include "server/kafka/transactions/capacity.h"
 #include "server/kafka/transactions/operations.h"
+#include "server/kafka/transactions/recovery.h"
 #include "server/state/restore/restore_image.h"
 #include "server/state/restore/restore_lineage.h"
 
 enum { END_RAISES_EPOCH_VERSION = 5 };
 
-int16_t kafka_transaction_check_producer(const struct kafka_transaction *x, int64_t id,
-                                         int64_t epoch)
-{
-    if (x == NULL || id < 0 || (id != x->producer.id && id != x->previous.id)) {
-        return KAFKA_E_INVALID_PRODUCER_ID_MAPPING;
-    }
-    return id == x->producer.id && epoch == x->producer.epoch ? 0 : KAFKA_E_PRODUCER_FENCED;
-}
-
 /* Returns true if the producer may have missed the last raise of its epoch, and is not fenced. */
-static bool is_one_epoch_behind(const struct kafka_transaction *x, int64_t id, int16_t epoch)
+static bool is_one_epoch_behind(const struct kafka_transaction *x, int64_t id, int64_t epoch)
 {
     return x != NULL && id == x->previous.id && epoch == x->previous.epoch &&
            (x->raise == KAFKA_RAISE_INIT || x->raise == KAFKA_RAISE_END ||
             x->raise == KAFKA_RAISE_LIMIT);
+}
+
+/* Returns true if the id is outdated, and its copy does not show the producer to be fenced. The
+ * first such producer that requests an epoch fences the others (X17). */
+static bool may_continue(const struct kafka_transaction *x, int64_t id, int64_t epoch)
+{
+    return kafka_transaction_is_outdated(x) &&
+           ((id == x->producer.id && epoch >= x->producer.epoch) ||
+            is_one_epoch_behind(x, id, epoch));
+}
+
+int16_t kafka_transaction_check_producer(const struct kafka_transaction *x, int64_t id,
+                                         int64_t epoch)
+{
+    if (may_continue(x, id, epoch)) {
+        return KAFKA_E_UNKNOWN_PRODUCER_ID;
+    }
+    if (x == NULL || id < 0 || (id != x->producer.id && id != x->previous.id)) {
+        return KAFKA_E_INVALID_PRODUCER_ID_MAPPING;
+    }
+    return id == x->producer.id && epoch == x->producer.epoch ? 0 : KAFKA_E_PRODUCER_FENCED;
 }
 
 /* ---- InitProducerId ---- */
@@ -58,6 +71,9 @@ int16_t kafka_transaction_init_producer(struct kafka_transaction_call *call)
         call->x = kafka_transaction_add(call->table, q->transactional_id, call->op->user);
         start_producer(call, raise);
         call->x->previous = (struct kafka_producer_epoch){q->producer_id, q->producer_epoch};
+    } else if (may_continue(call->x, q->producer_id, q->producer_epoch)) {
+        call->x->producer = (struct kafka_producer_epoch){q->producer_id, q->producer_epoch};
+        start_producer(call, raise);
     } else if (is_new ||
                kafka_transaction_check_producer(call->x, q->producer_id, q->producer_epoch) == 0) {
         start_producer(call, raise);
@@ -89,6 +105,30 @@ static int16_t abort_nothing(struct kafka_transaction *x)
     }
     x->commit = false;
     return 0;
+}
+
+/* Returns the error after which a client aborts its transaction, and then continues. */
+static int16_t request_abort(bool raises)
+{
+    return raises ? KAFKA_E_TRANSACTION_ABORTABLE : KAFKA_E_UNKNOWN_PRODUCER_ID;
+}
+
+/* The producer may be in a transaction that the coordinator has lost. Only the epoch of version 5
+ * proves that a commit repeats the last one (X9). */
+static int16_t end_outdated(struct kafka_transaction *x, const struct kafka_end_txn_request *q,
+                            bool raises)
+{
+    if (q->committed) {
+        bool repeats = x->raise == KAFKA_RAISE_END && x->commit &&
+                       is_one_epoch_behind(x, q->producer_id, q->producer_epoch);
+        return (int16_t)(repeats ? 0 : request_abort(raises));
+    }
+    int16_t error = (int16_t)(raises ? abort_nothing(x) : 0);
+    if (error == 0 && raises) {
+        x->producer = (struct kafka_producer_epoch){q->producer_id, q->producer_epoch};
+        kafka_transaction_raise_epoch(x, KAFKA_RAISE_END);
+    }
+    return error;
 }
 
 static bool is_being_replaced(const struct map_stream *s, uint32_t shard, uint64_t now_ms)
@@ -141,6 +181,13 @@ static int16_t end_current_epoch(struct kafka_transaction_call *call, bool commi
         kafka_transaction_raise_epoch(x, KAFKA_RAISE_LIMIT);
         return KAFKA_E_PRODUCER_FENCED;
     }
+    if (commit && kafka_transaction_has_recovered_participant(x)) { /* X16 */
+        kafka_transaction_decide(x, KAFKA_TRANSACTION_PARTICIPANT_RECOVERED);
+        if (raises) { /* a late batch must not begin a transaction that a retry then commits */
+            kafka_transaction_raise_epoch(x, KAFKA_RAISE_LIMIT);
+        }
+        return request_abort(raises);
+    }
     if (commit && x->table->refuses_commits) {
         return KAFKA_E_COORDINATOR_LOAD_IN_PROGRESS;
     }
@@ -159,6 +206,8 @@ int16_t kafka_transaction_end(struct kafka_transaction_call *call)
         if (error == 0 && raises) {
             kafka_transaction_raise_epoch(x, KAFKA_RAISE_END);
         }
+    } else if (error == KAFKA_E_UNKNOWN_PRODUCER_ID) {
+        error = end_outdated(x, q, raises);
     } else if (is_one_epoch_behind(x, q->producer_id, q->producer_epoch)) {
         error = end_previous_epoch(x, q->committed, raises);
     }

@@ -1,10 +1,12 @@
 /* Converts between a table and its items. */
 #include "server/kafka/transactions/items.h"
 
+#include "server/kafka/transactions/recovery.h"
 #include "server/shard/transactions.h"
 
 #define KEY_PREFIX "t/"
-enum { ITEM_VERSION = 1, KEY_PREFIX_LEN = sizeof KEY_PREFIX - 1, PARTICIPANT_SIZE_MIN = 8 };
+enum { VERSION_PLAIN = 1, VERSION_DECISIONS = 2 };
+enum { KEY_PREFIX_LEN = sizeof KEY_PREFIX - 1, PARTICIPANT_SIZE_MIN = 8 };
 
 /* ---- writing ---- */
 
@@ -43,7 +45,8 @@ static void encode_participant(const struct kafka_participant *p, struct out_buf
 
 static void encode_transaction(const struct kafka_transaction *x, struct out_buffer *out)
 {
-    out_u8(out, ITEM_VERSION);
+    const bool has_decisions = kafka_transactions_keep_decisions(x->table);
+    out_u8(out, has_decisions ? VERSION_DECISIONS : VERSION_PLAIN);
     kafka_item_write_string(out, x->user != NULL ? x->user : "");
     encode_producer(x->producer, out);
     encode_producer(x->previous, out);
@@ -59,6 +62,10 @@ static void encode_transaction(const struct kafka_transaction *x, struct out_buf
     out_u32(out, (uint32_t)x->participants.n);
     for (size_t i = 0; i < x->participants.n; i++) {
         encode_participant(x->participants.at[i], out);
+    }
+    if (has_decisions) {
+        out_u32(out, x->recoveries);
+        kafka_decisions_encode(&x->decisions, out);
     }
 }
 
@@ -106,7 +113,7 @@ static void decode_participants(struct kafka_transaction *x, struct cursor *c)
     }
 }
 
-static bool decode_transaction(struct kafka_transaction *x, struct cursor *c)
+static bool decode_transaction(struct kafka_transaction *x, int version, struct cursor *c)
 {
     x->producer = decode_producer(c);
     x->previous = decode_producer(c);
@@ -126,6 +133,11 @@ static bool decode_transaction(struct kafka_transaction *x, struct cursor *c)
     x->began_ms = cursor_u64(c);
     x->map_version = cursor_u64(c);
     decode_participants(x, c);
+    if (version == VERSION_DECISIONS) {
+        x->table->has_decisions = true; /* the coordinator's map may be outdated */
+        x->recoveries = cursor_u32(c);
+        kafka_decisions_decode(&x->decisions, c);
+    }
     return !c->bad && c->left == 0;
 }
 
@@ -134,6 +146,9 @@ static void resume_transaction(struct kafka_transaction *x)
 {
     struct kafka_transactions *t = x->table;
     x->has_moved = true;
+    if (kafka_transaction_is_outdated(x)) {
+        t->deadline_ms = 0;
+    }
     if (x->phase == KAFKA_PHASE_ONGOING) {
         uint64_t age_ms = t->wall_ms - min_u64(x->began_ms, t->wall_ms);
         x->deadline_ms = t->now_ms + x->timeout_ms - min_u64(age_ms, x->timeout_ms);
@@ -156,14 +171,15 @@ static const char *decode_key(const struct item *item)
 static bool load_item(struct kafka_transactions *t, const struct item *item)
 {
     struct cursor c = {.p = item->value, .left = item->value_len};
-    bool known = cursor_u8(&c) == ITEM_VERSION;
+    const int version = cursor_u8(&c);
+    bool known = version == VERSION_PLAIN || version == VERSION_DECISIONS;
     const char *id = decode_key(item), *user = kafka_item_read_string(&c);
     if (!known || id == NULL || kafka_transaction_find(t, id) != NULL ||
         strlen(user) >= TENANT_USER_SIZE) {
         return false;
     }
     struct kafka_transaction *x = kafka_transaction_add(t, id, user[0] != '\0' ? user : NULL);
-    if (!decode_transaction(x, &c)) {
+    if (!decode_transaction(x, version, &c)) {
         return false;
     }
     resume_transaction(x);

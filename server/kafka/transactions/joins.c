@@ -140,6 +140,23 @@ static int16_t join_transaction(struct kafka_transaction_call *call,
     return add_participant(x, p, step->map_version);
 }
 
+/* A recovered participant may lack the END of a transaction that has long been completed (X15). */
+static int16_t check_completed(const struct kafka_transaction *x,
+                               const Sluice__TransactionStep *step)
+{
+    const uint64_t last = x != NULL ? x->serial - (x->phase != KAFKA_PHASE_IDLE) : 0;
+    switch (x != NULL && step->serial <= last
+                ? kafka_decisions_find(&x->decisions, step->producer_id, last - step->serial)
+                : KAFKA_DECISION_UNKNOWN) {
+    case KAFKA_DECISION_COMMIT:
+        return KAFKA_STEP_COMMITTED;
+    case KAFKA_DECISION_ABORT:
+        return KAFKA_E_PRODUCER_FENCED;
+    default:
+        return KAFKA_E_INVALID_PRODUCER_ID_MAPPING;
+    }
+}
+
 int16_t kafka_transaction_step(struct kafka_transaction_call *call)
 {
     const Sluice__TransactionStep *step = call->message->step;
@@ -154,5 +171,5 @@ int16_t kafka_transaction_step(struct kafka_transaction_call *call)
     const struct kafka_transaction *x = call->x;
     bool gets_end = x != NULL && x->began_as == step->producer_id && x->serial == step->serial &&
                     kafka_transaction_has(x, &p);
-    return gets_end ? 0 : KAFKA_E_INVALID_PRODUCER_ID_MAPPING;
+    return (int16_t)(gets_end ? 0 : check_completed(x, step));
 }

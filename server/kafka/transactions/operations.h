@@ -6,8 +6,9 @@
 
 /* A handler fills in the response, and returns 0, a Kafka error or one of these. */
 enum {
-    KAFKA_RESPOND_AFTER_END = INT16_MAX,  /* succeed once the id has no ending transaction */
-    KAFKA_APPLY_AFTER_END = INT16_MAX - 1 /* nothing has changed; run the handler again then */
+    KAFKA_RESPOND_AFTER_END = INT16_MAX,   /* succeed once the id has no ending transaction */
+    KAFKA_APPLY_AFTER_END = INT16_MAX - 1, /* nothing has changed; run the handler again then */
+    KAFKA_STEP_COMMITTED = INT16_MAX - 2   /* the result of CHECK for a completed commit */
 };
 
 /* An operation in a table. It is allocated in the operation's arena. */
@@ -27,7 +28,8 @@ struct kafka_transaction_call {
 /* epochs.c */
 
 /* Returns 0 if the producer is the current one of `x`, which may be NULL. Otherwise it returns
- * PRODUCER_FENCED or INVALID_PRODUCER_ID_MAPPING. */
+ * PRODUCER_FENCED, INVALID_PRODUCER_ID_MAPPING, or UNKNOWN_PRODUCER_ID if it may continue an
+ * outdated id (recovery.h). Clients then abort, and request a new epoch. */
 int16_t kafka_transaction_check_producer(const struct kafka_transaction *x, int64_t id,
                                          int64_t epoch);
 int16_t kafka_transaction_init_producer(struct kafka_transaction_call *call);

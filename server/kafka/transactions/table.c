@@ -3,6 +3,7 @@
 
 #include "server/kafka/transactions/items.h"
 #include "server/kafka/transactions/operations.h"
+#include "server/kafka/transactions/recovery.h"
 #include "server/kafka/transactions/request_fields.h"
 
 static const struct {
@@ -31,6 +32,11 @@ struct kafka_transactions *kafka_transactions_new(const char *account,
     TAILQ_INIT(&t->unfinished);
     TAILQ_INIT(&t->changed);
     return t;
+}
+
+bool kafka_transactions_keep_decisions(const struct kafka_transactions *t)
+{
+    return t->has_decisions || t->map->level >= FEATURE_LEVEL_DECISIONS;
 }
 
 static struct kafka_transaction_call *pop_call(struct kafka_transaction_calls *calls)
@@ -71,7 +77,10 @@ static Sluice__TransactionStepReply__Result to_step_result(int16_t error)
     case KAFKA_E_INVALID_PRODUCER_ID_MAPPING:
         return SLUICE__TRANSACTION_STEP_REPLY__RESULT__UNKNOWN;
     case KAFKA_E_INVALID_TXN_STATE:
+    case KAFKA_E_UNKNOWN_PRODUCER_ID:
         return SLUICE__TRANSACTION_STEP_REPLY__RESULT__NOT_ADDED;
+    case KAFKA_STEP_COMMITTED:
+        return SLUICE__TRANSACTION_STEP_REPLY__RESULT__COMMITTED;
     default:
         return SLUICE__TRANSACTION_STEP_REPLY__RESULT__RETRY;
     }
@@ -132,11 +141,13 @@ static void run_call(struct kafka_transaction_call *call)
     struct kafka_transactions *t = call->table;
     const struct kafka_group_op *op = call->op;
     call->batch = t->batch;
+    const char *id = op->api != NULL ? kafka_transaction_request_id(op->api, op->request)
+                                     : call->message->step->transactional_id;
+    call->x = kafka_transaction_find(t, id);
+    kafka_transaction_abort_outdated(call->x);
     if (op->api != NULL) {
-        call->x = kafka_transaction_find(t, kafka_transaction_request_id(op->api, op->request));
         call->result = handlers[op->api - kafka_apis].run(call);
     } else {
-        call->x = kafka_transaction_find(t, call->message->step->transactional_id);
         call->result = kafka_transaction_step(call);
     }
     if (call->result == KAFKA_RESPOND_AFTER_END && call->x->phase != KAFKA_PHASE_ENDING) {
@@ -188,6 +199,7 @@ void kafka_transactions_tick(struct kafka_transactions *t)
     run_resumed(t);
     struct kafka_transaction *x = TAILQ_FIRST(&t->unfinished);
     for (; x != NULL; x = TAILQ_NEXT(x, by_phase)) {
+        kafka_transaction_abort_outdated(x);
         if (x->phase == KAFKA_PHASE_ONGOING) {
             check_timeout(x);
         }
@@ -218,6 +230,9 @@ void kafka_transactions_committed(struct kafka_transactions *t,
 void kafka_transaction_complete(struct kafka_transaction *x)
 {
     struct kafka_transactions *t = x->table;
+    if (x->commit && kafka_transaction_has_recovered_participant(x)) {
+        kafka_transaction_report(x, KAFKA_TRANSACTION_INCOMPLETE);
+    }
     kafka_transaction_retire(x);
     for (; x->n_waiters > 0; x->n_waiters--) {
         struct kafka_transaction_call *call = pop_call(&x->waiters);

@@ -28,12 +28,16 @@ enum {
 
 enum kafka_transaction_event {
     KAFKA_TRANSACTION_NO_EVENT,
-    /* One of these five is reported for each decision, once it is committed. */
+    /* One of these seven is reported for each decision, once it is committed. */
     KAFKA_TRANSACTION_COMMITTED,
     KAFKA_TRANSACTION_ABORTED,
     KAFKA_TRANSACTION_TIMED_OUT,
     KAFKA_TRANSACTION_TOO_LARGE,
     KAFKA_TRANSACTION_RESTORED,
+    KAFKA_TRANSACTION_COORDINATOR_RECOVERED,
+    KAFKA_TRANSACTION_PARTICIPANT_RECOVERED,
+    /* These are no decisions. */
+    KAFKA_TRANSACTION_INCOMPLETE, /* a commit has been delivered to a recovered participant */
     KAFKA_TRANSACTION_EVICTED,
     KAFKA_TRANSACTION_EVENTS
 };
@@ -56,6 +60,7 @@ struct kafka_transactions {
     uint64_t now_ms, wall_ms; /* monotonic, and the log's time */
     uint64_t expiry_ms;       /* the time that a majority's clocks have reached (F31); 0: unknown */
     uint32_t timeout_max_ms;
+    uint32_t recoveries;  /* of its shard, if one may have lost changes (recovery.h) */
     bool refuses_commits; /* the cluster is being handed over */
     uint64_t random;      /* seeds new producer ids */
 
@@ -78,11 +83,14 @@ struct kafka_transactions {
     struct kafka_group_list removals;          /* struct kafka_group_write */
     struct kafka_transaction_calls resumed;    /* the next tick applies them again */
     bool must_write;                           /* false if only completions are not stored */
+    bool has_decisions;                        /* an item of FEATURE_LEVEL_DECISIONS was loaded */
     uint64_t batch;                            /* the number of committed batches */
 };
 
 struct kafka_transactions *kafka_transactions_new(const char *account,
                                                   struct kafka_transaction_pools *pools);
+/* Returns true if the table may store its ids' earlier decisions. */
+bool kafka_transactions_keep_decisions(const struct kafka_transactions *t);
 /* Frees the table, and appends all operations that it still has to `abandoned`. */
 void kafka_transactions_free(struct kafka_transactions *t, struct kafka_group_ops *abandoned);
 

@@ -4,6 +4,7 @@
 #include "proto/util/hash_bytes.h"
 #include "server/kafka/transactions/capacity.h"
 #include "server/kafka/transactions/items.h"
+#include "server/kafka/transactions/recovery.h"
 
 enum { PRODUCER_ID_BITS = 53 }; /* JSON readers keep so many */
 
@@ -198,11 +199,13 @@ void kafka_transaction_raise_epoch(struct kafka_transaction *x, enum kafka_raise
     sluice_assert(x->phase != KAFKA_PHASE_ONGOING);
     x->previous = x->producer;
     x->raise = raise;
-    if (x->producer.id >= 0 && x->producer.epoch < KAFKA_EPOCH_MAX) {
+    if (x->producer.id >= 0 && x->producer.epoch < KAFKA_EPOCH_MAX &&
+        !kafka_transaction_is_outdated(x)) {
         x->producer.epoch++;
     } else {
         uint64_t id = hash_mix(++x->table->random) >> (64 - PRODUCER_ID_BITS);
         x->producer = (struct kafka_producer_epoch){(int64_t)id, 0};
+        x->recoveries = (uint32_t)max_u64(x->recoveries, x->table->recoveries);
     }
     kafka_transaction_store(x);
 }
@@ -236,6 +239,9 @@ void kafka_transaction_decide(struct kafka_transaction *x, enum kafka_transactio
 void kafka_transaction_retire(struct kafka_transaction *x)
 {
     sluice_assert(x->phase == KAFKA_PHASE_ENDING);
+    if (kafka_transactions_keep_decisions(x->table)) {
+        kafka_decisions_add(&x->decisions, x->began_as, x->commit);
+    }
     kafka_transaction_set_phase(x, KAFKA_PHASE_IDLE);
     clear_participants(x);
     mark_changed(x);

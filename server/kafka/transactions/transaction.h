@@ -2,6 +2,7 @@
 #ifndef SLUICE_KAFKA_TRANSACTIONS_TRANSACTION_H
 #define SLUICE_KAFKA_TRANSACTIONS_TRANSACTION_H
 
+#include "server/kafka/transactions/decisions.h"
 #include "server/kafka/transactions/table.h"
 
 /* The values of both enumerations are stored. */
@@ -14,7 +15,7 @@ enum kafka_raise {
     KAFKA_RAISE_OPERATOR,  /* nothing */
     KAFKA_RAISE_INIT,      /* the producer's own InitProducerId: repeat it */
     KAFKA_RAISE_END,       /* EndTxn under KIP-890: repeat it, or InitProducerId */
-    KAFKA_RAISE_LIMIT      /* timeout, size or restore: abort under KIP-890, or InitProducerId */
+    KAFKA_RAISE_LIMIT      /* timeout, size or loss: abort under KIP-890, or InitProducerId */
 };
 
 struct kafka_producer_epoch {
@@ -35,6 +36,9 @@ struct kafka_transaction {
     uint32_t timeout_ms;
     uint64_t active_ms;
     char *user; /* who last initialized it, or NULL */
+
+    uint32_t recoveries; /* the table's, when the producer id was issued */
+    struct kafka_decisions decisions;
 
     /* The latest transaction. */
     enum kafka_transaction_phase phase;

@@ -76,8 +76,10 @@ static void abort_undecided(struct restore_source *x)
 static void complete_state(struct restore_source *x)
 {
     struct lane *l = x->shard->lane;
-    save_open_transactions(x);
-    abort_undecided(x);
+    if (!x->is_recovery || x->outdated_from != OFFSET_UNKNOWN) { /* X15 */
+        save_open_transactions(x);
+        abort_undecided(x);
+    }
     for (size_t i = 0; i < x->n_suspects; i++) {
         struct shard_loss repaired = x->suspects[i];
         repaired.from = repaired.to = 0;

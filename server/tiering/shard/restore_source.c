@@ -6,6 +6,7 @@
 #include "server/keys/seal.h"
 #include "server/state/map/map_compaction.h"
 #include "server/state/map/map_internal.h"
+#include "server/state/map/map_recovery.h"
 #include "server/state/restore/restore_image.h"
 #include "server/tiering/shard/restore_source_impl.h"
 #include "server/tiering/shard/tier_impl.h"
@@ -380,6 +381,9 @@ static void on_response(struct restore_io *io)
 /* Such a restore may have used an earlier point, and then stored other records at these offsets. */
 static bool follows_other_restore(const struct cluster_map *map, const struct map_shard *m)
 {
+    if (m->recovery.number > 1) {
+        return true;
+    }
     if (m->origin.with_cluster) {
         return map->restored_owner > 2;
     }
@@ -405,6 +409,7 @@ struct restore_source *restore_source_open(struct shard *s, const struct map_sha
     x->phase = m->origin.section.len > 0 ? READING_SECTION : RESTORE_COMPLETE;
     x->io =
         (struct restore_io){.lane = s->lane, .wake = on_response, .may_read = request->may_read};
+    x->is_recovery = map_shard_origin_is_recovery(m);
     x->has_items = map_stream_has_items(stream);
     const struct internal_kind *kind = internal_stream_find(stream->name, NULL);
     x->rewinds = kind != NULL && !kind->has_items && kind->restore == INTERNAL_RESTORE_SAME_SHARDS;

@@ -37,6 +37,7 @@ struct restore_source {
     struct manifest_check check;
     struct shard_state state;
     bool has_items, may_have_expired, may_have_transactions;
+    bool is_recovery; /* the rest of the cluster has continued, so coordinators have the outcomes */
     bool rewinds;     /* its lost offsets are reused, and records of two histories must not mix */
     bool own_objects; /* only the objects that its section names may be used */
     /* The state has nothing of the records from this offset on, and the tails were searched for

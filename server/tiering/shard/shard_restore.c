@@ -8,6 +8,7 @@
 #include "proto/internal_stream.h"
 #include "proto/job.h"
 #include "server/shard/shard_losses.h"
+#include "server/state/map/map_recovery.h"
 #include "server/tiering/shard/restore_source.h"
 #include "server/tiering/shard/tier_impl.h"
 
@@ -187,13 +188,17 @@ static void adapt_state(struct shard *s, const struct map_shard *m, struct shard
         state->items = items_new(); /* its first items may have been written after the backup */
     }
     const struct internal_kind *kind = internal_stream_find(m->stream->name, NULL);
-    if (kind != NULL && kind->dropped_items != NULL) {
+    const bool is_recovery = map_shard_origin_is_recovery(m);
+    if (kind != NULL && kind->dropped_items != NULL && !is_recovery) {
         items_remove_prefix(state->items, kind->dropped_items);
     }
     if (state->items != NULL) {
         /* Each former owner of the store may have jumped, on whichever timeline. */
         uint64_t jumps = max_u64(s->lane->map->restored_owner, 1) - 1;
-        items_skip_versions(state->items, ITEM_VERSION_JUMP, jumps * ITEM_VERSION_JUMP);
+        uint64_t recoveries = is_recovery ? m->recovery.number : 0;
+        items_skip_versions(state->items,
+                            is_recovery ? SHARD_RECOVERY_VERSION_JUMP : ITEM_VERSION_JUMP,
+                            jumps * ITEM_VERSION_JUMP + recoveries * SHARD_RECOVERY_VERSION_JUMP);
     }
 }
 
