@@ -6,6 +6,7 @@
 
 #include "proto/base.h"
 #include "server/node/node_impl.h"
+#include "server/node/replica_names.h"
 #include "server/shard/shard_recovery.h"
 
 struct inspection_query {
@@ -40,6 +41,9 @@ static void describe_log(struct shard *s, const struct map_shard *m, const Sluic
     out->next_offset = state.next;
     out->log_time_ms = state.time_ms;
     out->confirmed_offset = s->state.next;
+    if (q->with_names) {
+        replica_names_collect(m->stream, &state, out);
+    }
     shard_state_deinit(&state);
 }
 
