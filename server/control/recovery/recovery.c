@@ -23,8 +23,8 @@ enum {
     SETTLE_MS = 5000,   /* for what the survivors can repair by themselves */
     PARTNER_MS = 15000, /* for one of two voters to continue by itself */
     NO_PROGRESS_MS = 30000,
-    RESULT_KEPT_MS = 2000,  /* for a client that is between two attempts */
-    REPLY_MARGIN_MS = 2000, /* a call is told to repeat this long before its deadline */
+    RESULT_KEPT_MS = 2000, /* for a client that is between two attempts */
+    CALL_WAIT_MS = 3000,   /* less than a client's attempt, which would discard the result */
     PROPOSALS_MAX = 16
 };
 
@@ -423,7 +423,7 @@ void recovery_lead(struct call *call)
             call_error(call, x->code, x->err);
         }
         drop_run(c);
-    } else if (controller_now(c) + REPLY_MARGIN_MS + CALL_FORWARD_MORE_MS >= call->deadline_ms) {
+    } else if (controller_now(c) >= call->began_ms + CALL_WAIT_MS) {
         call_error(call, SLUICE_E_BUSY,
                    is_same_request(x, &wanted) ? "the recovery is running: repeat the request"
                                                : "another recovery is running");
