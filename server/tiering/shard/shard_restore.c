@@ -189,6 +189,10 @@ static void adapt_state(struct shard *s, const struct map_shard *m, struct shard
     }
     const struct internal_kind *kind = internal_stream_find(m->stream->name, NULL);
     const bool is_recovery = map_shard_origin_is_recovery(m);
+    if (is_recovery) { /* the section may precede a trim (V6) */
+        shard_state_entry(
+            state, &(struct shard_entry){.kind = SHARD_ENTRY_TRIM, .trim = m->recovery.first});
+    }
     if (kind != NULL && kind->dropped_items != NULL && !is_recovery) {
         items_remove_prefix(state->items, kind->dropped_items);
     }
