@@ -537,7 +537,7 @@ int settings_check(const struct settings *s, char err[256])
         snprintf(err, 256,
                  "setting auth: nodes authenticate each other with certificates, so with other "
                  "nodes (cluster, join) auth = on needs tls = on or tls-cert");
-    } else if (s->controller_nodes % 2 == 0) {
+    } else if (s->controller_nodes != 0 && s->controller_nodes % 2 == 0) {
         snprintf(err, 256, "setting controller-nodes: %llu; it must be 1, 3 or 5", (unsigned long long)s->controller_nodes);
     } else if (s->segment_first > s->segment_max) {
         snprintf(err, 256, "setting segment-first is larger than segment-max");

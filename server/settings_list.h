@@ -172,8 +172,9 @@
     X(NUMBER, replicas, "replicas", 3, 1, 7, STREAMS, \
       "Number of replicas per shard (the replication factor). A cluster with fewer nodes keeps " \
       "one replica on each node. A stream has at most 5 replicas, so 6 and 7 are treated as 5.") \
-    X(NUMBER, controller_nodes, "controller-nodes", 3, 1, 5, CLUSTER, \
-      "Number of voting members in the controller group: 1, 3 or 5.") \
+    X(NUMBER, controller_nodes, "controller-nodes", 0, 0, 5, CLUSTER, \
+      "Number of voting members in the controller group: 1, 3 or 5. With 0, a cluster of five " \
+      "or more nodes has five, unless only three would survive the loss of any zone.") \
     X(SIZE, segment_first, "segment-first", 4194304, 65536, 1073741824, NODE, \
       "Smallest size of a journal segment. Segments grow with the traffic, up to segment-max.") \
     X(SIZE, segment_max, "segment-max", 268435456, 65536, 1073741824, NODE, \

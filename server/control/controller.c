@@ -1,6 +1,7 @@
 /* The controller group on this node: its replica, its machine, proposals, and the maps that the node reads. */
 #include "server/control/controller_impl.h"
 #include "server/control/config/config.h"
+#include "server/control/config/voter_setting.h"
 #include "server/control/controller_pools.h"
 #include "server/control/formation/formation.h"
 #include "server/control/health/address_probe.h"
@@ -377,7 +378,8 @@ static void propose_init(struct controller *c)
         return;
     }
     struct controller_entry e = {.kind = CONTROLLER_INIT, .nodes = c->first_nodes, .n_nodes = c->n_first,
-                                 .n_voters = (uint32_t)min_u64(c->settings->controller_nodes, c->n_first)};
+                                 .n_voters = (uint32_t)min_u64(voter_setting_initial(c->settings),
+                                                               c->n_first)};
     memcpy(e.cluster_id, c->o.node->identity.cluster_id, 16);
     c->init_proposed = controller_propose(c, &e, init_done, c) == 0;
 }
@@ -474,7 +476,8 @@ int controller_open(struct controller **out, const struct controller_options *o,
     }
     struct group_member members[NODES_MAX];
     for (unsigned i = 0; i < n_first; i++) {
-        members[i] = (struct group_member){.raft_id = raft_id_make(c->first_nodes[i].id, 1), .voter = i < c->settings->controller_nodes};
+        members[i] = (struct group_member){.raft_id = raft_id_make(c->first_nodes[i].id, 1),
+                                           .voter = i < voter_setting_initial(c->settings)};
     }
     struct group_options go = {.group = CONTROLLER_GROUP, .recovered = o->recovered, .heartbeat_ms = CONTROLLER_HEARTBEAT_MS, .election_ms = CONTROLLER_ELECTION_MS};
     go.raft_id = o->recovered != NULL ? o->recovered->raft_id : raft_id_make(c->self, o->controller_generation != 0 ? o->controller_generation : 1);

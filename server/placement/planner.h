@@ -268,6 +268,9 @@ struct planner_voters {
     unsigned leader;   /* keeps its vote if it is eligible */
     unsigned size;     /* the number of voters wanted, if there are enough nodes */
 };
+/* Returns 5, or 3 if fewer than five nodes remain or only three voters would survive the loss of
+ * any zone. It reads only the planner's nodes. */
+unsigned planner_count_voters(const struct planner_cluster *p);
 /* Returns the voters that the controller should have next. It replaces at most one healthy voter,
  * and only to improve the spread over zones. It reads only the planner's nodes. */
 uint64_t planner_choose_voters(const struct planner_cluster *p, const struct planner_voters *v);

@@ -54,6 +54,21 @@ static uint64_t improve_spread(const struct planner_cluster *p, const struct pla
     return helps ? others | planner_bit(in) : v->current;
 }
 
+unsigned planner_count_voters(const struct planner_cluster *p)
+{
+    uint64_t remaining = 0;
+    unsigned zones = 0, seats = 0; /* a zone may have two of five voters */
+    for (unsigned i = 0; i < p->n_nodes; i++) {
+        if (p->nodes[i].member && !p->nodes[i].lost) {
+            unsigned neighbors = planner_count_in_zone(p, remaining, i);
+            zones += neighbors == 0;
+            seats += neighbors < 2;
+            remaining |= planner_bit(i);
+        }
+    }
+    return planner_set_size(remaining) >= 5 && (zones < 3 || seats >= 5) ? 5 : 3;
+}
+
 /* Returns the number of voters to have. It is odd, unless the current number is kept. */
 static unsigned choose_voter_count(const struct planner_voters *v)
 {

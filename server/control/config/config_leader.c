@@ -5,6 +5,7 @@
 #include "proto/message.h"
 #include "server/control/config/config.h"
 #include "server/control/config/config_rules.h"
+#include "server/control/config/voter_setting.h"
 
 /* A new leader waits so long for all nodes before a majority decides the first values. */
 enum { ALL_REPORTS_MS = 5000 };
@@ -13,13 +14,13 @@ enum { ALL_REPORTS_MS = 5000 };
 struct config_inputs {
     uint64_t version;
     uint32_t members[NODES_MAX], n_members, n_nodes, n_removed;
-    uint32_t storable, majority_suffices, leading;
+    uint32_t level, majority_suffices, leading;
 };
 
 struct config_control {
     /* the values in this node's files, for its reports */
     char own_text[CLUSTER_SETTINGS_MAX][SETTING_VALUE_MAX];
-    Sluice__SettingValue own[CLUSTER_SETTINGS_MAX], *own_list[CLUSTER_SETTINGS_MAX];
+    Sluice__SettingValue own[CLUSTER_SETTINGS_MAX + 1], *own_list[CLUSTER_SETTINGS_MAX + 1];
     size_t n_own;
 
     Sluice__ClusterConfig *reported; /* the nodes' values, as received in this leadership */
@@ -30,15 +31,26 @@ struct config_control {
     char account[13]; /* for which c->administered was determined */
 };
 
+static void add_own_value(struct config_control *x, const char *name, const char *value)
+{
+    Sluice__SettingValue *v = x->own_list[x->n_own] = &x->own[x->n_own];
+    x->n_own++;
+    sluice__setting_value__init(v);
+    v->name = (char *)(uintptr_t)name;
+    v->value = (char *)(uintptr_t)value;
+}
+
 void config_open(struct controller *c)
 {
     struct config_control *x = c->config = xcalloc(1, sizeof *x);
-    for (const char *name; (name = settings_cluster_name(x->n_own)) != NULL; x->n_own++) {
-        Sluice__SettingValue *v = x->own_list[x->n_own] = &x->own[x->n_own];
-        sluice__setting_value__init(v);
-        v->name = (char *)(uintptr_t)name;
-        v->value = x->own_text[x->n_own];
-        settings_format(&c->o.node->settings, name, v->value);
+    const char *name;
+    for (size_t i = 0; (name = settings_cluster_name(i)) != NULL; i++) {
+        settings_format(&c->o.node->settings, name, x->own_text[i]);
+        bool unset = voter_setting_is_unset(name, x->own_text[i]);
+        add_own_value(x, name, unset ? VOTERS_OLD_DEFAULT : x->own_text[i]);
+        if (unset) {
+            add_own_value(x, VOTERS_UNSET_MARK, "");
+        }
     }
     config_begin_leading(c);
 }
@@ -79,8 +91,10 @@ void config_receive_report(struct controller *c, const Sluice__Report *report)
     }
     config_forget_node(x->reported, report->node); /* it may run an older program now */
     for (size_t i = 0; i < report->n_settings; i++) {
-        config_record(x->reported, report->node, report->settings[i]->name,
-                      report->settings[i]->value);
+        const Sluice__SettingValue *v = report->settings[i];
+        bool unset = strcmp(v->name, VOTERS_UNSET_MARK) == 0;
+        config_record(x->reported, report->node, unset ? VOTERS_SETTING : v->name,
+                      unset ? VOTERS_UNSET : v->value);
     }
     discard_view(x);
 }
@@ -101,9 +115,9 @@ static void read_inputs(const struct controller *c, const struct cluster_map *ma
         }
     }
     in->leading = c->leading && controller_ready(c);
-    in->storable = map->level >= FEATURE_LEVEL_CONFIG;
-    in->majority_suffices =
-        !in->storable || controller_now(c) - c->leading_since_ms >= ALL_REPORTS_MS;
+    in->level = map->level;
+    in->majority_suffices = in->level < FEATURE_LEVEL_CONFIG ||
+                            controller_now(c) - c->leading_since_ms >= ALL_REPORTS_MS;
 }
 
 static void add_reports(struct config_control *x, const struct cluster_map *map)
@@ -111,7 +125,12 @@ static void add_reports(struct config_control *x, const struct cluster_map *map)
     for (size_t i = 0; i < x->reported->n_settings; i++) {
         const Sluice__ClusterSetting *s = x->reported->settings[i];
         for (size_t k = 0; k < s->n_nodes; k++) {
-            config_record(x->view, s->nodes[k]->node, s->name, s->nodes[k]->value);
+            const char *value = s->nodes[k]->value;
+            if (x->inputs.level < FEATURE_LEVEL_RECOVERY &&
+                voter_setting_is_unset(s->name, value)) {
+                value = VOTERS_OLD_DEFAULT;
+            }
+            config_record(x->view, s->nodes[k]->node, s->name, value);
         }
     }
     for (unsigned i = 0; i < map->n_nodes; i++) {
@@ -157,8 +176,8 @@ const Sluice__ClusterConfig *config_view(struct controller *c)
     if (now.leading) {
         add_reports(x, map);
     }
-    x->pending = now.leading && now.storable && decided_time_scale(x->view) != 0 &&
-                 !is_stored(x->view, map->config);
+    x->pending = now.leading && now.level >= FEATURE_LEVEL_CONFIG &&
+                 decided_time_scale(x->view) != 0 && !is_stored(x->view, map->config);
     x->own_checked = false;
     return x->view;
 }

@@ -7,17 +7,19 @@
 #include "proto/unpack.h"
 #include "server/control/config/config.h"
 #include "server/control/config/config_rules.h"
+#include "server/control/config/voter_setting.h"
 #include "server/state/restore/restore_image.h"
 #include "server/tiering/control/store_guard.h"
 
 /* ---- listing ---- */
 
 /* Adds the fields that only replies have. */
-static void describe_setting(Sluice__ClusterSetting *s)
+static void describe_setting(Sluice__ClusterSetting *s, unsigned level)
 {
     char value[SETTING_VALUE_MAX];
     settings_format(NULL, s->name, value);
-    s->default_value = xstrdup(value);
+    bool old = level < FEATURE_LEVEL_RECOVERY && voter_setting_is_unset(s->name, value);
+    s->default_value = xstrdup(old ? VOTERS_OLD_DEFAULT : value);
     s->files_only = settings_is_files_only(s->name);
     for (size_t i = 0; i < s->n_nodes; i++) {
         s->nodes[i]->differs = config_node_differs(s, s->nodes[i]);
@@ -36,7 +38,7 @@ static void send_settings(struct call *call, uint8_t kind, const char *only)
     for (size_t i = 0; (name = settings_cluster_name(i)) != NULL; i++) {
         Sluice__ClusterSetting *s = config_find(all, name);
         if (s != NULL && (only == NULL || strcmp(name, only) == 0)) {
-            describe_setting(s);
+            describe_setting(s, c->map->level);
             list[config.n_settings++] = s;
         }
     }
@@ -109,9 +111,14 @@ int config_check_change(struct call *call, const Sluice__ConfigChange *m, const 
                         strcmp(m->name, "kafka-offsets-retention-ms") == 0;
     call->level = is_retention ? FEATURE_LEVEL_KAFKA_RETENTION : FEATURE_LEVEL_CONFIG;
     *err = call->reason;
-    return m->unset
-               ? settings_check_changeable(m->name, call->reason)
-               : settings_parse_change(call->c->settings, m->name, m->value, value, call->reason);
+    if (m->unset) {
+        return settings_check_changeable(m->name, call->reason);
+    }
+    int code = settings_parse_change(call->c->settings, m->name, m->value, value, call->reason);
+    if (code == SLUICE_E_OK && voter_setting_is_unset(m->name, value)) {
+        call->level = FEATURE_LEVEL_RECOVERY;
+    }
+    return code;
 }
 
 /* Returns a copy of the settings to change. Returns NULL after it has postponed the call. */

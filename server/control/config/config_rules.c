@@ -7,6 +7,7 @@
 #include "proto/base.h"
 #include "proto/error.h"
 #include "proto/unpack.h"
+#include "server/control/config/voter_setting.h"
 
 #define FROM_FILES SLUICE__CLUSTER_SETTING__SOURCE__FILES
 #define FROM_COMMAND SLUICE__CLUSTER_SETTING__SOURCE__COMMAND
@@ -14,6 +15,12 @@
 static bool equal(const char *a, const char *b)
 {
     return strcmp(a, b) == 0;
+}
+
+/* Returns true if `value` is how newer programs report files for which older ones report `old`. */
+static bool is_renamed_default(const char *name, const char *old, const char *value)
+{
+    return voter_setting_is_unset(name, value) && equal(old, VOTERS_OLD_DEFAULT);
 }
 
 static void replace_string(char **field, const char *value)
@@ -117,6 +124,9 @@ void config_record(Sluice__ClusterConfig *config, uint32_t node, const char *nam
     if (x == NULL) {
         add_node(s, node, value);
     } else if (!equal(x->value, value)) {
+        if (is_renamed_default(name, x->overridden, value)) {
+            replace_string(&x->overridden, value); /* an upgrade must not undo a command */
+        }
         replace_string(&x->value, value);
     }
 }
@@ -255,7 +265,8 @@ bool config_restore(Sluice__ClusterConfig *config, const Sluice__ClusterConfig *
 bool config_node_differs(const Sluice__ClusterSetting *s, const Sluice__NodeSetting *node)
 {
     return s->value[0] != '\0' && !equal(node->value, s->value) &&
-           !equal(node->value, node->overridden);
+           !equal(node->value, node->overridden) &&
+           !is_renamed_default(s->name, s->value, node->value);
 }
 
 void config_apply(const Sluice__ClusterConfig *config, struct settings *s)

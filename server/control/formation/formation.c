@@ -17,6 +17,7 @@
 #include "proto/base.h"
 #include "proto/error.h"
 #include "proto/unpack.h"
+#include "server/control/config/voter_setting.h"
 #include "server/state/controller_entry.h"
 #include "sluice.pb-c.h"
 
@@ -260,7 +261,7 @@ static bool peers_disagree(struct formation *f, uint64_t now)
 
 static uint32_t count_first_voters(const struct formation *f)
 {
-    return (uint32_t)min_u64(f->o.settings->controller_nodes, f->n_first);
+    return (uint32_t)min_u64(voter_setting_initial(f->o.settings), f->n_first);
 }
 
 /* Returns true, and notes it, if a founder would open the controller's group with other voters.

@@ -12,6 +12,7 @@
 #include "server/control/health/health_impl.h"
 #include "server/control/health/leader_change.h"
 #include "server/control/health/node_verdicts.h"
+#include "server/control/placement/placement.h"
 #include "server/control/streams/migration_progress.h"
 #include "server/state/map/replica_count.h"
 #include "server/tiering/store/store_role.h"
@@ -156,7 +157,7 @@ static void add_voter(const struct health_gathering *x, struct health_group *g, 
 static void gather_controller(const struct health_gathering *x, struct health_group *g)
 {
     const struct controller *c = x->c;
-    uint64_t possible = min_u64(c->settings->controller_nodes, x->in->n_nodes);
+    uint64_t possible = min_u64(voters_count_wanted(c, c->map), x->in->n_nodes);
     *g = (struct health_group){.leader = position_of(x, c->self),
                                .wanted = (uint8_t)(possible - (possible % 2 == 0))};
     struct group_peer peers[NODES_MAX * 2];

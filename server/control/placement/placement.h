@@ -12,6 +12,8 @@ void placement_end_pass(struct controller *c);
 void placement_forget_plan(struct controller *c);
 void placement_close(struct controller *c);
 
+/* Returns the number of voters that the controller should have if there are enough nodes. */
+unsigned voters_count_wanted(const struct controller *c, const struct cluster_map *map);
 /* Proposes other voters for the controller, if the planner chooses some. */
 void reconcile_voters(struct controller *c, const struct cluster_map *map,
                       const struct group_peer *peers, unsigned n_peers);

@@ -1,6 +1,7 @@
 /* Writes the planner's choice of the controller's voters into the map. reconciler.c then changes
  * the group one member at a time, and promotes before it demotes. */
 #include "proto/util/err.h"
+#include "server/control/config/voter_setting.h"
 #include "server/control/controller_status.h"
 #include "server/control/placement/node_history.h"
 #include "server/control/placement/placement_impl.h"
@@ -25,6 +26,21 @@ static uint32_t find_pending_removal(const struct controller *c)
 {
     const struct pending_removal *removal = &c->rec.moves->removal;
     return controller_now(c) < removal->until_ms ? removal->node : 0;
+}
+
+static unsigned count_wanted(const struct controller *c, const struct cluster_map *map,
+                             const struct planner_cluster *p)
+{
+    return c->settings->controller_nodes == 0 && map->level >= FEATURE_LEVEL_RECOVERY
+               ? planner_count_voters(p)
+               : voter_setting_initial(c->settings);
+}
+
+unsigned voters_count_wanted(const struct controller *c, const struct cluster_map *map)
+{
+    struct planner_cluster p;
+    placement_view_nodes(c, map, &p);
+    return count_wanted(c, map, &p);
 }
 
 static void describe_member(const struct controller *c, const struct planner_cluster *p,
@@ -52,8 +68,8 @@ static void describe_members(const struct controller *c, const struct cluster_ma
                              const struct planner_cluster *p, const struct group_peer *peers,
                              unsigned n_peers, struct controller_members *out)
 {
-    *out = (struct controller_members){.voters = {.leader = planner_find_node(p, c->self),
-                                                  .size = (unsigned)c->settings->controller_nodes}};
+    *out = (struct controller_members){
+        .voters = {.leader = planner_find_node(p, c->self), .size = count_wanted(c, map, p)}};
     for (unsigned i = 0; i < map->n_controller; i++) {
         const struct map_replica *member = &map->controller[i];
         unsigned node = planner_find_node(p, member->node);
@@ -92,6 +108,27 @@ static void release_drained_voters(const struct controller *c, const struct clus
     }
 }
 
+/* A voter that will not return makes the majority larger without adding to it. The group shrinks
+ * for that, but below three voters only to let a declared node be removed. */
+static void release_departed_voters(const struct controller *c, const struct cluster_map *map,
+                                    const struct planner_cluster *p, struct planner_voters *v)
+{
+    bool three_remain = __builtin_popcountll(v->eligible) >= 3;
+    for (unsigned i = 0; i < p->n_nodes; i++) {
+        if ((v->members & ~v->eligible & planner_bit(i)) == 0) {
+            continue;
+        }
+        bool declared = map->nodes[i].lost, empty = drain_is_empty(c, map, p->nodes[i].id);
+        bool overdue = p->nodes[i].lost && c->settings->controller_nodes == 0;
+        if (three_remain ? declared || empty || overdue : declared && empty) {
+            v->members &= ~planner_bit(i);
+        }
+    }
+    if (three_remain && (v->current & ~v->members) != 0) {
+        v->members &= v->eligible; /* it does not wait for nodes that are down only for now */
+    }
+}
+
 /* Only a wanted voter takes over, because any other would have to hand over in turn. */
 static void hand_over(struct controller *c, const struct planner_cluster *p,
                       const struct controller_members *members, uint64_t successors)
@@ -118,6 +155,7 @@ void reconcile_voters(struct controller *c, const struct cluster_map *map,
     if (drain_holds_majority(c, map, peers, n_peers)) {
         release_drained_voters(c, map, &p, &members);
     }
+    release_departed_voters(c, map, &p, &members.voters);
     uint64_t wanted = planner_choose_voters(&p, &members.voters);
     unsigned self = members.voters.leader;
     bool stays = self != PLANNER_NONE && (wanted & planner_bit(self)) != 0;

@@ -70,6 +70,23 @@ static bool group_converged(const struct operation *op, uint64_t group,
            err_fail(err, "group %u to be spread over the zones", (unsigned)group);
 }
 
+/* The controller has five voters if it can place them with at most two in a zone, or if no choice
+ * of voters survives the loss of a zone. */
+static unsigned count_wanted_voters(const struct operation *op, const struct cluster_map *map)
+{
+    unsigned in_zone[ZONES] = {0}, nodes = 0, seats = 0, zones = 0;
+    for (unsigned id = 0; id < IDS_MAX; id++) {
+        if (op->members[id] != NULL) {
+            unsigned n = ++in_zone[machine_zone(op->members[id])];
+            nodes++;
+            seats += n <= 2;
+            zones += n == 1;
+        }
+    }
+    bool five = nodes >= 5 && (seats >= 5 || zones < ZONES);
+    return five && map->level >= FEATURE_LEVEL_RECOVERY ? 5 : 3;
+}
+
 /* Returns false and fills `err` with what is still awaited. */
 static bool has_converged(const struct operation *op, char err[ERR_MAX])
 {
@@ -92,7 +109,8 @@ static bool has_converged(const struct operation *op, char err[ERR_MAX])
             }
         }
     }
-    return group_converged(op, CONTROLLER_GROUP, map->controller, map->n_controller_voters, 3, err);
+    return group_converged(op, CONTROLLER_GROUP, map->controller, map->n_controller_voters,
+                           count_wanted_voters(op, map), err);
 }
 
 void check_convergence(struct operation *op)

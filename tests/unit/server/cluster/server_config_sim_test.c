@@ -518,6 +518,46 @@ STORY(a_leader_with_another_account_keeps_the_hold)
     CHECK(controller_leader(w) == 0 && get_status(w)->feature_level == 14);
 }
 
+static void hold_level_17(struct world *w)
+{
+    program_level[0] = program_level[1] = program_level[2] = 17;
+    form(w, 3);
+    run_ms(w, 3000);
+    CHECK(change_hold(w, true) == 0);
+}
+
+STORY(voters_that_are_not_set_are_three_below_level_18)
+{
+    hold_level_17(w);
+    upgrade_all(w);
+    CHECK(all_use(w, "controller-nodes", "3") && differing_nodes(w) == 0);
+    CHECK(change_setting(w, "controller-nodes", "0", false) == SLUICE_E_NOT_SUPPORTED);
+    CHECK(change_hold(w, false) == 0 && differing_nodes(w) == 0);
+    CHECK(all_use(w, "controller-nodes", "0"));
+    CHECK(change_setting(w, "controller-nodes", "3", false) == 0);
+    restart_node(w, controller_leader(w));
+    run_ms(w, 8000);
+    CHECK(all_use(w, "controller-nodes", "3") && differing_nodes(w) == 0);
+}
+
+STORY(an_upgrade_keeps_three_voters_that_one_file_sets)
+{
+    edit_file(1, "controller-nodes", "3");
+    hold_level_17(w);
+    upgrade_all(w);
+    CHECK(change_hold(w, false) == 0);
+    CHECK(all_use(w, "controller-nodes", "3") && differing_nodes(w) == 0);
+}
+
+STORY(an_upgrade_keeps_the_voters_that_a_command_has_set)
+{
+    hold_level_17(w);
+    CHECK(change_setting(w, "controller-nodes", "1", false) == 0);
+    upgrade_all(w);
+    CHECK(change_hold(w, false) == 0);
+    CHECK(all_use(w, "controller-nodes", "1") && differing_nodes(w) == 0);
+}
+
 /* ---- the continuous backup ---- */
 
 STORY(a_restore_repeats_the_commands_that_lose_nothing)
@@ -560,6 +600,9 @@ int main(void)
         cmocka_unit_test(below_level_15_a_common_time_scale_applies),
         cmocka_unit_test(a_hold_outlives_restarts_and_leaders),
         cmocka_unit_test(a_leader_with_another_account_keeps_the_hold),
+        cmocka_unit_test(voters_that_are_not_set_are_three_below_level_18),
+        cmocka_unit_test(an_upgrade_keeps_three_voters_that_one_file_sets),
+        cmocka_unit_test(an_upgrade_keeps_the_voters_that_a_command_has_set),
         cmocka_unit_test(a_restore_repeats_the_commands_that_lose_nothing),
     };
     if (getenv("TEST") != NULL) {

@@ -15,7 +15,7 @@ enum { RECORD_BYTES = 128 << 10, MIB = 1 << 20, REPLACE_AFTER_S = 8 };
 static struct {
     const char *zones; /* a letter for each node, or NULL */
     unsigned level, voters, replace_after_s;
-    bool no_rebalance;
+    bool no_rebalance, default_voters;
 } setup;
 
 static inline void tune(struct settings *s, unsigned node)
@@ -26,7 +26,9 @@ static inline void tune(struct settings *s, unsigned node)
     s->replace_after_s = setup.replace_after_s != 0 ? setup.replace_after_s : REPLACE_AFTER_S;
     s->test_balance_ms = 1000;
     s->test_features = setup.level;
-    s->controller_nodes = setup.voters != 0 ? setup.voters : 3;
+    if (!setup.default_voters) {
+        s->controller_nodes = setup.voters != 0 ? setup.voters : 3;
+    }
     s->rebalance = !setup.no_rebalance;
     s->segment_max = 256 << 10;
     s->cache = MIB;
@@ -90,6 +92,17 @@ static inline struct journal_usage reported_by(struct world *w, unsigned node)
     const struct actual_node *n = actual_node(await_controller(w), node + 1);
     CHECK(n != NULL);
     return n->journals;
+}
+
+/* Returns the nodes that vote in the group itself, as a bit mask. */
+static inline unsigned voters_now(struct world *w)
+{
+    struct group_peer peers[NODES];
+    unsigned voters = 0;
+    for (unsigned n = group_peers(await_controller(w)->group, peers, NODES); n-- > 0;) {
+        voters |= peers[n].voter ? 1u << (raft_id_node(peers[n].raft_id) - 1) : 0;
+    }
+    return voters;
 }
 
 static inline bool has_note(struct world *w, const char *text)

@@ -241,17 +241,6 @@ SEEDED(a_copy_without_progress_starts_again_elsewhere)
 
 /* ---- the controller's voters ---- */
 
-/* Returns the nodes that vote in the group itself, as a bit mask. */
-static unsigned voters_now(struct world *w)
-{
-    struct group_peer peers[NODES];
-    unsigned voters = 0;
-    for (unsigned n = group_peers(await_controller(w)->group, peers, NODES); n-- > 0;) {
-        voters |= peers[n].voter ? 1u << (raft_id_node(peers[n].raft_id) - 1) : 0;
-    }
-    return voters;
-}
-
 static bool voters_are_spread(struct world *w)
 {
     unsigned voters = voters_now(w), zones = 0;

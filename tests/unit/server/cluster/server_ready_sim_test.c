@@ -100,9 +100,16 @@ STORY(the_controller_changes_its_leader)
     all_ready(w, (led + 2) % 3);
 }
 
+static void set_three_voters(struct settings *s, unsigned node)
+{
+    (void)node;
+    s->controller_nodes = 3;
+}
+
 /* Five nodes lose two of the three voters of the controller. A shard on all five still works. */
 STORY(nodes_that_serve_records_are_ready_without_the_controller)
 {
+    w->tune = set_three_voters;
     world_open(w, 5);
     create_stream(w, 0, "s", 5);
     run_ms(w, 2000);
