@@ -8,6 +8,7 @@
 #include "server/state/map/map_internal.h"
 
 enum { NOTE_MS = 3000 }; /* a waiting node repeats its request several times a second */
+enum { FIRST_REPORTS_MS = 5000 };
 
 static bool is_running(const struct controller *c, const Sluice__Form *m)
 {
@@ -15,24 +16,55 @@ static bool is_running(const struct controller *c, const Sluice__Form *m)
     return m->node == c->self || (running != 0 && running != m->incarnation);
 }
 
+/* Returns true if the node is known to be running with the disk that the map describes. Its reports
+ * remain valid for seconds after a crash, when an empty disk may already have connected. */
+static bool has_own_disk(const struct controller *c, uint32_t node)
+{
+    const struct map_node *n = cluster_map_node(c->map, node);
+    const struct actual_node *a = actual_node(c, node);
+    if (n == NULL || n->lost || a == NULL || !a->complete || !node_reports(c, node)) {
+        return false;
+    }
+    return node == c->self ||
+           (a->incarnation >= n->incarnation &&
+            links_live_incarnation(groups_links(c->o.groups), node) == a->incarnation);
+}
+
+static bool is_available(const struct controller *c, const struct map_shard *s,
+                         const struct map_replica *r)
+{
+    uint32_t damaged[REPLICAS_MAX];
+    unsigned n_damaged;
+    controller_damage(c, s->group, damaged, &n_damaged);
+    for (unsigned i = 0; i < n_damaged; i++) {
+        if (damaged[i] == r->node) {
+            return false;
+        }
+    }
+    return has_own_disk(c, r->node) && !replicas_is_reported_lost(actual_group(c, s->group), r);
+}
+
 /* Returns true if the shard might never elect a leader without the node's replica. The group may or
  * may not have removed the leaving replicas yet. */
 static bool shard_needs_node(const struct controller *c, const struct map_shard *s, uint32_t node)
 {
-    unsigned own = 0, staying = 0, leaving = 0, staying_others = 0, leaving_others = 0;
+    const struct map_replica *own = cluster_map_replica(s, node);
+    if (own == NULL || own->joining) {
+        return false;
+    }
+    unsigned staying = 0, leaving = 0, staying_others = 0, leaving_others = 0;
     for (unsigned i = 0; i < s->n_replicas; i++) {
         const struct map_replica *r = &s->replicas[i];
-        own += !r->joining && r->node == node;
         staying += !r->leaving && r->replaces_node == 0;
         leaving += r->leaving;
-        if (!r->joining && r->node != node) {
+        if (!r->joining && r != own && is_available(c, s, r)) {
             staying_others += !r->leaving;
             leaving_others += r->leaving && !r->doubtful;
         }
     }
     bool minority =
         staying_others <= staying / 2 || staying_others + leaving_others <= (staying + leaving) / 2;
-    return own > 0 && minority && !survivor_can_continue(c, s, node);
+    return minority && !(staying_others > 0 && survivor_can_continue(c, s, node));
 }
 
 /* Counts the shards that need the node, and points *example to the stream of one of them. */
@@ -63,22 +95,30 @@ static bool needs_confirmation(const struct controller *c, const struct map_node
     if (shards == 0 || confirmed == n->incarnation + 1) {
         return false;
     }
+    if (controller_now(c) < c->leading_since_ms + FIRST_REPORTS_MS) {
+        err_set(err, "the controller's new leader is checking whether node %" PRIu32 " is needed",
+                n->id);
+        return true;
+    }
     char title[STREAM_TITLE_MAX];
-    err_set(
-        err,
-        "without the previous disk of node %" PRIu32 ", %u shards (%.60s) would have no "
-        "majority and may stop for good. Start that disk, or let other repairs finish. If it is "
-        "lost, restart the new node with --accept-loss node%" PRIu32 ":%" PRIu64,
-        n->id, shards, map_stream_title(c->map, example, title), n->id, n->incarnation + 1);
+    err_set(err,
+            "without the previous disk of node %" PRIu32 ", %u shards (%.44s) have no majority. "
+            "Start that disk or other nodes that are down, or let repairs finish. If it is lost, ",
+            n->id, shards, map_stream_title(c->map, example, title));
+    if (c->map->level >= FEATURE_LEVEL_RECOVERY) {
+        err_append(err, "run 'sluice cluster recover %" PRIu32 "', or ", n->id);
+    }
+    err_append(err, "start the new node with --accept-loss node%" PRIu32 ":%" PRIu64, n->id,
+               n->incarnation + 1);
     return true;
 }
 
 int replacement_check(struct controller *c, const Sluice__Form *m, char err[ERR_MAX])
 {
     const struct map_node *n = cluster_map_node(c->map, m->node);
-    /* A joining node has no replicas, a request with the current incarnation changes nothing, and
-     * older programs cannot confirm a loss. */
-    if (!m->blank || n == NULL || n->state == NODE_JOINING || n->state == NODE_REMOVED ||
+    /* A joining node has no replicas, a request with the current incarnation changes nothing,
+     * older programs cannot confirm a loss, and a declaration of a loss has confirmed it. */
+    if (!m->blank || n == NULL || n->state == NODE_JOINING || n->state == NODE_REMOVED || n->lost ||
         n->incarnation == m->incarnation || c->map->level < FEATURE_LEVEL_FENCING) {
         return SLUICE_E_OK;
     }

@@ -15,6 +15,7 @@ struct shard_roles {
 };
 
 static unsigned feature_level;
+static char accept_loss[32];
 
 static void tune(struct settings *s, unsigned node)
 {
@@ -25,6 +26,7 @@ static void tune(struct settings *s, unsigned node)
     s->snapshot_bytes = 1; /* a node that catches up gets a snapshot, not old maps */
     s->trailing_bytes = 1;
     s->replica_lag = 0;
+    snprintf(s->accept_loss, sizeof s->accept_loss, "%s", accept_loss);
 }
 
 static const struct map_shard *shard_as_seen(const struct world *w, unsigned by)
@@ -217,6 +219,8 @@ STORY(a_first_member_may_come_late)
     run_ms(w, 1000);
     struct shard_roles r = find_roles(w);
     unsigned lost = r.follower == late ? r.leaves : r.follower;
+    const struct map_node *n = cluster_map_node(w->nodes[r.leader].node->map, lost + 1);
+    snprintf(accept_loss, sizeof accept_loss, "node%u:%u", n->id, (unsigned)n->incarnation + 1);
     lose_disk(w, lost);
     node_up(w, lost);
     for (unsigned i = 0; i < 300 && replica_on(w, r.leader, lost)->generation == 1; i++) {

@@ -423,6 +423,7 @@ STORY(an_empty_disk_does_not_choose_between_two_clusters)
     hosts[4].cluster = "";
     replace_disk(w, 4);
     run_ms(w, 2000);
+    snprintf(hosts[3].accept_loss, sizeof hosts[3].accept_loss, "node4:2"); /* node 5 is lost too */
     replace_disk(w, 3);
     run_ms(w, 10000);
     CHECK(health_mentions(w, 3, "different clusters"));
@@ -459,7 +460,7 @@ STORY(the_only_replica_is_given_up_only_on_confirmation)
 }
 
 /* Nodes 4 and 5 are two of a shard's three replicas, but no majority of the controller. */
-SEEDED(two_disks_of_a_shard_are_not_replaced_together)
+static void open_shard_on_last_nodes(struct world *w)
 {
     open_and_grow(w, 5, 5);
     for (char name = 'a'; shard_on(w, 3) == NULL || shard_on(w, 4) == NULL; name++) {
@@ -468,6 +469,48 @@ SEEDED(two_disks_of_a_shard_are_not_replaced_together)
         run_ms(w, 1000);
     }
     put_some(w, 20);
+}
+
+/* Node 5 never returns, so node 4's disk is needed, also while the controller changes leaders. */
+SEEDED(a_replica_on_a_dead_node_is_not_available)
+{
+    open_shard_on_last_nodes(w);
+    node_down(w, 4, SIM_CRASH_KILL);
+    node_down(w, 3, SIM_CRASH_KILL);
+    struct sim_disk_copy *disk = sim_disk_copy(w->nodes[3].host);
+    run_ms(w, w->seed % 2 * 10000);
+    sim_disk_wipe(w->nodes[3].host);
+    node_up(w, 3);
+    for (unsigned i = 0; i < 3; i++) {
+        run_ms(w, 15000);
+        CHECK(health_mentions(w, 3, "Start that disk") &&
+              health_mentions(w, 3, "'sluice cluster recover 4'"));
+        node_down(w, i, SIM_CRASH_KILL);
+        node_up(w, i);
+    }
+    run_ms(w, 15000);
+    node_down(w, 3, SIM_CRASH_KILL);
+    sim_disk_restore(w->nodes[3].host, disk);
+    node_up(w, 3);
+    run_ms(w, 20000);
+    CHECK(is_ready(w, 3) && shard_on(w, await_leader(w, NO_NODE))->state.next == 20);
+}
+
+SEEDED(an_empty_node_joins_when_the_other_replica_returns)
+{
+    open_shard_on_last_nodes(w);
+    node_down(w, 4, SIM_CRASH_KILL);
+    replace_disk(w, 3);
+    run_ms(w, 15000);
+    CHECK(health_mentions(w, 3, "other nodes that are down"));
+    node_up(w, 4);
+    run_ms(w, 20000);
+    CHECK(is_ready(w, 3) && shard_on(w, 3)->state.next == 20);
+}
+
+SEEDED(two_disks_of_a_shard_are_not_replaced_together)
+{
+    open_shard_on_last_nodes(w);
     struct sim_disk_copy *disks[NODES];
     for (unsigned i = 3; i < 5; i++) {
         node_down(w, i, SIM_CRASH_POWER);
@@ -475,8 +518,8 @@ SEEDED(two_disks_of_a_shard_are_not_replaced_together)
         replace_disk(w, i);
     }
     run_ms(w, 15000);
-    unsigned waiting = health_mentions(w, 3, "no majority") ? 3 : 4;
-    CHECK(health_mentions(w, waiting, "no majority"));
+    CHECK(health_mentions(w, 3, "previous disk") && health_mentions(w, 4, "previous disk"));
+    unsigned waiting = 3 + w->seed % 2;
     node_down(w, waiting, SIM_CRASH_KILL);
     sim_disk_restore(w->nodes[waiting].host, disks[waiting]);
     node_up(w, waiting);
@@ -507,6 +550,8 @@ int main(void)
         cmocka_unit_test(an_empty_disk_does_not_choose_between_two_clusters),
         cmocka_unit_test(the_only_replica_is_given_up_only_on_confirmation),
         cmocka_unit_test(two_disks_of_a_shard_are_not_replaced_together),
+        cmocka_unit_test(a_replica_on_a_dead_node_is_not_available),
+        cmocka_unit_test(an_empty_node_joins_when_the_other_replica_returns),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
