@@ -39,7 +39,7 @@ struct daemon {
     struct env_timer timer;
     struct resolver_watch resolver;
     bool stopping;
-    char waiting_for[256];
+    char waiting_for[ERR_MAX];
 };
 
 static void print_setting(void *arg, const char *name, const char *type, const char *def, const char *text)
@@ -132,7 +132,7 @@ static void check_ready(struct env_timer *t)
         return;
     }
     if (strcmp(why, d->waiting_for) != 0) {
-        snprintf(d->waiting_for, sizeof d->waiting_for, "%.255s", why);
+        snprintf(d->waiting_for, sizeof d->waiting_for, "%s", why);
         log_say(&d->log, LOG_INFO, "not ready: %s", why);
     }
     env_timer_start_ms(&d->timer, 20);

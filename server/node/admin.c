@@ -169,7 +169,7 @@ static void on_request(void *arg, struct http_request *r)
         char why[ERR_MAX] = "";
         bool ready = a->o.ready(a->o.arg, why) &&
                      (a->ready_check == NULL || a->ready_check(a->ready_check_arg, why));
-        char text[272];
+        char text[ERR_MAX + 16];
         snprintf(text, sizeof text, "%s%s%s", ready ? "ready" : why[0] == '\0' ? "not ready" : "", ready && why[0] != '\0' ? ", but " : "", why);
         answer_text(r, ready ? 200 : 503, text);
     } else if (http_view_is(r->path, "/metrics") && a->o.may_read != NULL && !may_read(a, r)) {

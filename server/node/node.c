@@ -332,8 +332,8 @@ void node_lane_status(struct node *n, unsigned number, unsigned not_caught_up, u
         log_error(&n->shared.log,
                   "the only copy of some shards is damaged; they stay closed, and other shards are "
                   "unaffected",
-                  "lane=%u shards=%u todo=\"restore a copy of the whole data directory, or delete "
-                  "the affected streams\"",
+                  "lane=%u shards=%u todo=\"restore a copy of the whole data directory, or continue "
+                  "without it with 'sluice cluster recover'\"",
                   number, lost_copies);
     }
     n->lost_copies[number] = lost_copies;
@@ -455,7 +455,7 @@ static bool has_records(const struct node *n, char why[ERR_MAX])
         err_set(why,
                 "the only copy of %u shards is damaged on this node (see the log): they stay "
                 "closed, and other shards are unaffected; restore a copy of the whole data "
-                "directory, or delete their streams",
+                "directory, or continue without it with 'sluice cluster recover'",
                 lost);
     } else if (missing > 0) {
         err_set(why, "%u replicas have not caught up or do not vote yet", missing);

@@ -104,6 +104,7 @@ void node_health_tick(struct lane *l)
                       (node_tls_expired(n) ? CONDITION(CERTIFICATE_EXPIRED) : 0);
     atomic_store(&h->faults, faults);
     advertise_states(n, faults, now_ms);
+    node_outage_tick(n, now_ms);
 }
 
 /* Sets *delay_ms to the longest delay of any lane's link. Returns false if none is measured. */

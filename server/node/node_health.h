@@ -8,6 +8,7 @@
 #include "proto/util/err.h"
 #include "server/control/health/conditions.h"
 #include "server/limits.h"
+#include "server/node/node_outage.h"
 #include "sluice.pb-c.h"
 
 struct lane;
@@ -26,6 +27,7 @@ struct node_health {
     uint64_t bytes_per_s;
     uint64_t copying_until_ms;
     uint64_t running_ms; /* when the node began to run */
+    struct node_outage outage;
 };
 
 /* Advertises that the node is not running. Lane 0 calls it before it opens its links. */

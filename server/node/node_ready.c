@@ -208,6 +208,7 @@ bool node_ready(struct node *n, char why[ERR_MAX])
     if (why[0] == '\0' && verdict.leadership == LEADERSHIP_GIVES_UP && verdict.findings != 0) {
         err_set(why, "this node is excluded from leadership: %s", verdict.reason);
     }
+    node_outage_describe(n, why);
     return verdict.ready;
 }
 

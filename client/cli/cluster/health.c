@@ -1,6 +1,7 @@
 /* sluice health: asks the admin ports of nodes, plain or through TLS, whether they are ready. Needs no credentials, as the ports answer that to everybody. */
 #include "client/cli/cli.h"
 #include "client/cli/http.h"
+#include "proto/util/err.h"
 
 enum { ASK_MS = 2000 };
 
@@ -8,7 +9,7 @@ struct asking {
     struct http_client http;
     struct env_timer timer;
     struct iovec iov;
-    char request[400], said[256];
+    char request[400], said[ERR_MAX + 16];
     unsigned status;
     bool over;
 };

@@ -1,7 +1,7 @@
 /* voter_setting.h: the setting controller-nodes while it is not set.
  *
  * Its value is then 0, and the planner chooses the number of voters. Programs below
- * FEATURE_LEVEL_RECOVERY have the default 3 and refuse 0, so the cluster uses 3 until that level. */
+ * FEATURE_LEVEL_RECOVERY have the default 3 and refuse 0, so 3 is used until that level. */
 #ifndef SLUICE_VOTER_SETTING_H
 #define SLUICE_VOTER_SETTING_H
 

@@ -8,6 +8,7 @@
 #include "proto/frame.h"
 #include "proto/unpack.h"
 #include "server/control/formation/formation_impl.h"
+#include "server/control/majority_advice.h"
 #include "server/state/controller_entry.h"
 #include "server/state/map/long_hosts.h"
 
@@ -46,7 +47,8 @@ static void on_join(void *arg, int code, uint8_t kind, const void *message, size
             snprintf(text, sizeof text, "%s", e != NULL ? e->message : sluice_error_text(code));
             sluice__error__free_unpacked(e, NULL);
         } else {
-            snprintf(text, sizeof text, "joining the cluster: %s", sluice_error_text(code));
+            snprintf(text, sizeof text, "joining the cluster: %s%s", sluice_error_text(code),
+                     code == SLUICE_E_NO_CONTROLLER ? "; " ADVICE_FOR_CONTROLLER : "");
         }
         formation_note(f, text);
         return;

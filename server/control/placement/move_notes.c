@@ -27,7 +27,8 @@ const char *moves_get_remedy(enum planner_cause cause)
     case PLANNER_ZONE_LOST:
         return "start the zone's nodes, or drain them if they are lost for good";
     case PLANNER_NO_LEADER:
-        return "start the nodes that hold its replicas";
+        return "start the nodes that hold its replicas, or run 'sluice cluster recover' if they "
+               "are permanently lost";
     case PLANNER_TARGET_DRAINS:
         return "add a node, or undrain the target";
     default:

@@ -4,6 +4,7 @@
 #include "server/control/placement/placement_impl.h"
 
 #include "proto/util/err.h"
+#include "server/control/majority_advice.h"
 #include "server/control/placement/stream_replicas.h"
 #include "server/state/map/map_internal.h"
 #include "server/state/map/replica_count.h"
@@ -177,10 +178,7 @@ static unsigned examine_drain(const struct controller *c, const struct cluster_m
         break;
     case DRAIN_NO_LEADER:
         err_set(err, "%s shard %u has no leader%s", stream, shard->shard,
-                has_replica_down(c, shard)
-                    ? ": start the nodes that hold its replicas, or if they are lost for good, "
-                      "delete the stream (and restore it from the backup)"
-                    : " yet");
+                has_replica_down(c, shard) ? ": " ADVICE_FOR_SHARDS : " yet");
         break;
     case DRAIN_COPYING:
         err_set(err, "node %u is still copying %s shard %u; if this takes long, check its log", to,

@@ -7,6 +7,7 @@
  * A node deletes a replica that the map does not have. So the map keeps each that may have acknowledged records, also on a dead node, until as many others vote as the
  * stream has replicas (rule F44): a second disk may be lost meanwhile, and a dead node may come back. */
 #include "server/control/health/node_verdicts.h"
+#include "server/control/majority_advice.h"
 #include "server/control/placement/placement_impl.h"
 #include "server/control/placement/stream_replicas.h"
 #include "server/state/map/map_internal.h"
@@ -308,7 +309,8 @@ static bool tell_damage(struct controller *c, const struct map_shard *s)
     if (damage == GROUP_ALL_COPIES_DAMAGED) {
         reconciler_note(c,
                         "stream %.40s shard %u is closed because of damage (nodes %s): no running "
-                        "node has an intact copy; start a node that has one",
+                        "node has an intact copy; start a node that has one, or else run 'sluice "
+                        "cluster recover'",
                         s->stream->name, s->shard, list);
     } else if (damage != GROUP_SOUND) {
         reconciler_note(c,
@@ -352,7 +354,9 @@ void reconcile_shard(struct controller *c, const struct map_shard *s)
         reconcile_survivor(c, s);
         if (live * 2 <= s->n_replicas) {
             char title[STREAM_TITLE_MAX];
-            reconciler_note(c, "group %llu (%s shard %u) has no leader: %u of %u replicas are up",
+            reconciler_note(c,
+                            "group %llu (%.100s shard %u) has no leader: %u of %u replicas are "
+                            "up; " ADVICE_FOR_SHARDS,
                             (unsigned long long)s->group,
                             map_stream_title(c->map, s->stream, title), s->shard, live,
                             s->n_replicas);

@@ -3,6 +3,7 @@
 
 #include <inttypes.h>
 
+#include "server/control/majority_advice.h"
 #include "server/state/map/map_compaction.h"
 #include "server/state/map/map_internal.h"
 
@@ -41,9 +42,7 @@ static int check_backup(struct stream_replacement *r, struct controller *c,
     }
     return controller_now(c) < r->led_ms + LEADERLESS_MS
                ? SLUICE_E_OK
-               : refuse_without_backup(
-                     live, "a shard has no leader. If it is lost for good, delete the stream first",
-                     err);
+               : refuse_without_backup(live, "a shard has no leader: " ADVICE_FOR_SHARDS, err);
 }
 
 /* Waits for a round that has what the stream had at the first call. */

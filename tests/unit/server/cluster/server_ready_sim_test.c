@@ -120,16 +120,41 @@ STORY(nodes_that_serve_records_are_ready_without_the_controller)
     for (unsigned i = 2; i < 5; i++) {
         CHECK(node_ready(w->nodes[i].node, err));
         CHECK(strstr(err, "the controller has no leader") != NULL);
+        CHECK(strstr(err, "--salvage") != NULL && strstr(err, "cluster recover") == NULL);
     }
     node_down(w, 2, SIM_CRASH_KILL);
     run_ms(w, 15000);
     CHECK(!node_ready(w->nodes[3].node, err) && !node_ready(w->nodes[4].node, err));
 }
 
+STORY(stopped_shards_lead_to_a_recovery_and_leave_nodes_ready)
+{
+    char err[ERR_MAX];
+    world_open(w, 5);
+    create_shards(w, 0, "s", 20, 3);
+    run_ms(w, 10000);
+    node_down(w, 4, SIM_CRASH_KILL);
+    run_ms(w, 20000);
+    CHECK(node_ready(w->nodes[0].node, err) && err[0] == '\0');
+    node_down(w, 3, SIM_CRASH_KILL);
+    run_ms(w, 20000);
+    for (unsigned i = 0; i < 3; i++) {
+        CHECK(node_ready(w->nodes[i].node, err));
+        CHECK(strstr(err, "no majority: start the nodes that are down") != NULL);
+        CHECK(strstr(err, "'sluice cluster recover'") != NULL && strstr(err, "salvage") == NULL);
+    }
+    node_up(w, 3);
+    run_ms(w, 15000);
+    for (unsigned i = 0; i < 4; i++) {
+        CHECK(node_ready(w->nodes[i].node, err) && err[0] == '\0');
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(streams_are_made),
+        cmocka_unit_test(stopped_shards_lead_to_a_recovery_and_leave_nodes_ready),
         cmocka_unit_test(nodes_that_serve_records_are_ready_without_the_controller),
         cmocka_unit_test(replicas_that_come_after_a_start_are_not_waited_for),
         cmocka_unit_test(the_controller_changes_its_leader)};
