@@ -7,6 +7,7 @@
 
 #include "client/cli/account.h"
 #include "client/cli/request_busy.h"
+#include "client/cli/streams/stream_stopped.h"
 #include "proto/utf8.h"
 #include "proto/util/calendar.h"
 
@@ -146,6 +147,7 @@ static bool take_point(struct cli *c, struct cli_undo *u)
         bool complete = r->point != NULL && r->point->complete;
         u->point_ms = r->point != NULL ? r->point->time_ms : 0;
         if (!complete) {
+            u->partial = true;
             cli_error("warning: the restore point lacks the latest records of some shards");
         }
         cli_free(r);
@@ -164,7 +166,20 @@ int cli_undo_prepare(struct cli *c, struct cli_undo *u, const char *loss)
     if (!cli_open(c)) {
         return CLI_FAILED;
     }
+    const char *deleted = u->deletion || u->required ? u->stream : u->deleted_stream;
+    const char *stream = deleted != NULL ? deleted : u->stream;
+    struct stopped_shards stopped =
+        stream != NULL ? stream_find_stopped(c, stream) : (struct stopped_shards){0};
+    int status = deleted != NULL ? stream_stopped_check_deletion(c, deleted, stopped) : CLI_DONE;
+    if (status != CLI_DONE) {
+        return status;
+    }
     bool unprotected = inspect_backup(c, u);
+    u->partial = stopped.count > 0;
+    if (u->partial && u->url[0] != '\0') {
+        err_set(u->obstacle, "The backup may lack the latest records, because a shard has no "
+                             "leader.");
+    }
     bool asks = loss != NULL && cli_may_ask(c), promised = u->obstacle[0] == '\0';
     if (asks && promised) {
         fprintf(stderr, "%s\nThe backup can undo this for %" PRIu32 " hour%s.\n", loss, u->hours,
@@ -213,15 +228,22 @@ void cli_undo_print_restore(const struct cli *c, const struct cli_undo *u)
     }
 }
 
+const char *cli_undo_lead_in(const struct cli_undo *u)
+{
+    if (u->stream == NULL) {
+        return u->partial ? "To get what the backup has, run in a new cluster: "
+                          : "To get the earlier state, run in a new cluster: ";
+    }
+    return u->partial ? "To restore only what the backup has: " : "To undo this: ";
+}
+
 void cli_undo_print(const struct cli *c, const struct cli_undo *u)
 {
     char time[CALENDAR_TEXT_MAX];
     if (u->point_ms == 0 || c->json) {
         return;
     }
-    fputs(u->deletion || u->stream != NULL ? "To undo this: "
-                                           : "To get the earlier state, run in a new cluster: ",
-          stderr);
+    fputs(cli_undo_lead_in(u), stderr);
     cli_undo_print_restore(c, u);
     fprintf(stderr, " --at %s%s\n", calendar_format_iso_ms(time, u->point_ms),
             u->deletion         ? ""

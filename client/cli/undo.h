@@ -17,12 +17,15 @@ struct cli_undo {
     const char *stream; /* NULL if only a restore of the whole cluster undoes the change */
     bool deletion;      /* of `stream`, which the backup may keep without a restore point */
     bool required;      /* without a restore point, only an answer on a terminal allows it */
+    /* Instead of `stream` and `deletion`, if only a restore of the whole cluster undoes it. */
+    const char *deleted_stream;
 
     char url[CLI_UNDO_URL_SIZE]; /* "" unless the backup is known to have what the change removes */
     char obstacle[ERR_MAX];      /* why it may not undo the change, or "" */
     uint32_t hours;              /* for which it can */
     bool by_point;               /* only a restore point can */
     uint64_t point_ms;           /* 0: no restore point was taken */
+    bool partial;                /* the backup lacks some of what the change removes */
 };
 
 /* Returns true in the foreground of a terminal, unless the command has --yes or --force. */
@@ -31,10 +34,13 @@ bool cli_may_ask(const struct cli *c);
 bool cli_confirm(struct cli *c, const char *question);
 
 /* Call this before the change. `loss` says what it deletes, or is NULL if there is nothing to ask.
+ * It refuses to delete the surviving copy of a stopped shard without --force.
  * Returns CLI_DONE if the command may go on, and otherwise its exit status. */
 int cli_undo_prepare(struct cli *c, struct cli_undo *u, const char *loss);
 /* Call this after the change. It prints nothing unless there is a restore point. */
 void cli_undo_print(const struct cli *c, const struct cli_undo *u);
+/* Returns the words that precede the command, which promise no more than the backup has. */
+const char *cli_undo_lead_in(const struct cli_undo *u);
 /* Prints an argument of a command to standard error, quoted if a shell needs that. */
 void cli_print_shell_word(const char *word);
 /* Prints the start of a restore of the stream, without a newline. */

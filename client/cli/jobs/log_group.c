@@ -64,12 +64,14 @@ static int prepare_removal(struct cli *c, const Sluice__LogGroupChange *m, struc
     snprintf(title, sizeof title, "log group %s", c->words[0]);
     int status = CLI_DONE;
     if (m->change == CHANGE(DELETE)) {
+        undo->deleted_stream = s->name;
         status = cli_undo_prepare(
             c, undo, cli_may_ask(c) ? stream_loss_of_deletion(c, s, title, text) : NULL);
     } else if (retention_is_lower(&old, &next)) {
         status = cli_undo_prepare(
             c, undo, cli_may_ask(c) ? stream_loss_of_retention(c, s, title, &next, text) : NULL);
     }
+    undo->deleted_stream = NULL;
     cli_free(r);
     return status;
 }
@@ -281,5 +283,11 @@ const struct cli_command cli_logs_describe = {
     "logs", "describe",        "GROUP", 1, 1, "Show a log group's settings and size.",
     {{0}},  describe_log_group};
 const struct cli_command cli_logs_delete = {
-    "logs",           "delete",        "GROUP", 1, 1, "Delete a log group and its events.",
-    {CLI_YES_OPTION}, delete_log_group};
+    "logs",
+    "delete",
+    "GROUP",
+    1,
+    1,
+    "Delete a log group and its events.",
+    {{"force", NULL, "do not ask, and delete it even if a shard has no leader"}, CLI_YES_OPTION},
+    delete_log_group};

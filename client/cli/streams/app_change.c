@@ -158,7 +158,8 @@ static int run_delete(struct cli *c)
     m.name = group;
     if (internal_stream_is(group, INTERNAL_KAFKA_TRANSACTIONS)) {
         cli_error("warning: deleting a coordinator aborts its transactions, so those that were "
-                  "already committing may be left partly committed");
+                  "already committing may be left partly committed. If its nodes are permanently "
+                  "lost, 'sluice cluster recover' keeps its decisions instead");
     }
     struct cli_undo undo = {0};
     int status = cli_undo_prepare(c, &undo, NULL);

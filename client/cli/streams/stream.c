@@ -493,7 +493,7 @@ const struct cli_command cli_stream_delete = {
     {{"keep-if-consumers", NULL, "do not delete the stream if it has registered consumers"},
      {"force", NULL,
       "do not ask, and delete it even if a job, application, Kafka group or subscribed consumer "
-      "reads it"},
+      "reads it, or a shard has no leader"},
      CLI_YES_OPTION},
     delete};
 

@@ -117,7 +117,7 @@ static uint64_t count_received(const Sluice__StreamInfo *s)
 }
 
 /* Compares the backup's copy with the stream as it was before the deletion. */
-static void report_backup(struct cli *c, const struct cli_undo *u, const Sluice__StreamInfo *s)
+static void report_backup(struct cli *c, struct cli_undo *u, const Sluice__StreamInfo *s)
 {
     Sluice__StoreDescribe m = SLUICE__STORE_DESCRIBE__INIT;
     Sluice__StoreReply *r;
@@ -141,8 +141,14 @@ static void report_backup(struct cli *c, const struct cli_undo *u, const Sluice_
                       : "all records",
                   s->name);
     }
+    if (u->partial) {
+        cli_error("warning: the backup may lack the latest records of the shards of %s that had no "
+                  "leader",
+                  s->name);
+    }
+    u->partial = u->partial || saved < received;
     if (kept != NULL && !c->json) {
-        fputs(u->required ? "To read its records: " : "To undo this: ", stderr);
+        fputs(u->required ? "To read its records: " : cli_undo_lead_in(u), stderr);
         cli_undo_print_restore(c, u);
         fprintf(stderr, " --stream-id %s%s\n", id, u->required ? " --as NAME" : "");
     }

@@ -25,6 +25,14 @@ interface Backup {
 const describeStream = async (name: string): Promise<StreamInfo> =>
   (await call<{ stream: StreamInfo }>("stream_describe", { name })).stream;
 
+/** Counts the shards without a leader. The backup lacks their latest records. */
+export async function countStoppedShards(name: string): Promise<number> {
+  const request = { name, leaders: true, fresh: true };
+  const reply = await call<{ stream: StreamInfo }>("stream_describe", request).catch(() => null);
+  if (!reply || reply.stream.status === "CREATING") return 0;
+  return reply.stream.shards.filter((shard) => !shard.leader).length;
+}
+
 /** Counts the records from a position on, without the offsets that compaction has emptied. */
 async function countLive(s: StreamInfo, position: object): Promise<number> {
   type Reply = { offset: number; end_offset: number; absent: number };
@@ -72,6 +80,8 @@ async function describeUndo(name: string, deletion: boolean): Promise<string> {
   const behind = backup.error && nodeTime() - backup.recovery_ms > BACKUP_BEHIND_MS;
   if (store.state === "PAUSED" || store.error || behind)
     return "The backup is paused or failing, so it may lack the latest records.";
+  if ((await countStoppedShards(name)) > 0)
+    return "A shard has no leader, so the backup may lack the latest records.";
   return `The backup can undo this for ${plural(hours, "hour")}.`;
 }
 

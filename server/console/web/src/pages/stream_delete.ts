@@ -4,7 +4,7 @@ import { type ApiError, call } from "../api";
 import { h } from "../dom";
 import { number } from "../format";
 import { confirmAction } from "../jobs/dialog";
-import { describeDeletion } from "../record_loss";
+import { countStoppedShards, describeDeletion } from "../record_loss";
 
 interface ReaderList {
   count: number;
@@ -52,8 +52,26 @@ const confirmDespiteReaders = (name: string, { active, unknown }: Readers): Prom
     action: "Delete anyway…",
   });
 
+const confirmDespiteStoppedShards = (name: string): Promise<boolean> =>
+  confirmAction({
+    title: `Stream ${name} has shards without a leader`,
+    body: [
+      h("p", {}, "Their remaining replicas may have records that no backup has."),
+      h(
+        "p",
+        {},
+        "To keep those, start the nodes that are down. If they are permanently lost, run ",
+        h("code", {}, "sluice cluster recover"),
+        ".",
+      ),
+    ],
+    action: "Delete anyway…",
+  });
+
 /** Resolves to true if the user has confirmed the deletion. */
 export async function confirmDeletion(name: string): Promise<boolean> {
+  if ((await countStoppedShards(name)) > 0 && !(await confirmDespiteStoppedShards(name)))
+    return false;
   const [found, loss] = await Promise.all([findReaders(name), describeDeletion(name)]);
   const inUse = found.active.count > 0 || found.unknown !== "";
   if (inUse && !(await confirmDespiteReaders(name, found))) return false;
