@@ -137,8 +137,9 @@ bool lane_node_replaced(const struct lane *l, uint32_t node, uint64_t incarnatio
 void lane_describe_replaced(uint32_t node, uint64_t incarnation, char reason[ERR_MAX])
 {
     err_set(reason,
-            "incarnation %llu of node %u was replaced by a later one: the node was declared lost, "
-            "another process has taken over this node ID, or the data directory is an older disk copy",
+            "incarnation %llu of node %u was replaced by a later one: the data directory is an "
+            "older disk copy, the node was declared lost, or another process has taken over this "
+            "node ID",
             (unsigned long long)incarnation, node);
 }
 
