@@ -22,7 +22,7 @@ struct cli_option {
     const char *arg;  /* "N"; NULL: a flag */
     const char *help;
 };
-enum { CLI_OPTIONS_MAX = 56, CLI_WORDS_MAX = 4, CLI_GIVEN_MAX = 128 };
+enum { CLI_OPTIONS_MAX = 56, CLI_WORDS_MAX = 64, CLI_GIVEN_MAX = 128 };
 
 #define CLI_SECRET_VARIABLE "SLUICE_SECRET" /* the environment's, for `sluice connection` and backups */
 

@@ -2,6 +2,7 @@
  * to its placeholder in the help, such as FILE, STREAM or data|json. */
 #include <ctype.h>
 
+#include "client/cli/cluster/recover.h"
 #include "client/cli/dev/faults.h"
 #include "client/cli/help.h"
 #include "client/cli/jobs/job_options.h"
@@ -71,6 +72,7 @@ static void offer_syntax(const char *syntax, const char *separators)
         {"APPLICATION", "!app list"},
         {"POLICY", "!policy list"},
         {"GROUP", "!logs list"},
+        {"NODE...", "!node list"},
     };
     char *copy = xstrdup(syntax), *rest = copy;
     for (const char *word; (word = strsep(&rest, separators)) != NULL;) {
@@ -100,7 +102,7 @@ static void offer_option_values(const struct typed_line *l)
 static void offer_argument(const struct cli_command *k, int position)
 {
     const char *p = k->words;
-    for (int i = 0; i < position; i++) {
+    for (int i = 0; i < position && k != &cli_cluster_recover; i++) { /* its argument repeats */
         p += strcspn(p, " ");
         p += strspn(p, " ");
     }

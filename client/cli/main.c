@@ -22,6 +22,7 @@
 #include "client/cli/backup/store_points.h"
 #include "client/cli/backup/store_verify.h"
 #include "client/cli/cluster/bug_report.h"
+#include "client/cli/cluster/recover.h"
 #include "client/cli/dev/faults.h"
 #include "client/cli/jobs/job_options.h"
 #include "client/cli/jobs/log_group.h"
@@ -218,6 +219,7 @@ const struct cli_command *const cli_commands[] = {
     &cli_cluster_rebalance,
     &cli_cluster_backup,
     &cli_cluster_restore,
+    &cli_cluster_recover,
     &cli_cluster_config,
     &cli_cluster_config_set,
     &cli_cluster_config_unset,

@@ -125,6 +125,7 @@ static void empty_messages(struct hostile *h)
                     kind == FRAME_LOG_GROUP_LIST || kind == FRAME_CONFIG_LIST ||
                     kind == FRAME_CLUSTER_CHECK || /* a check that stops nothing */
                     kind == FRAME_SIGN_ON || /* lists the providers */
+                    kind == FRAME_CLUSTER_RECOVER || /* a preview without nodes */
                     kind == FRAME_KAFKA_TRANSACTIONS || kind == FRAME_DIAGNOSTICS ||
                     kind == FRAME_QUOTA_LIST || kind == FRAME_ACTIVITY ||
                     kind == FRAME_KEY_CHANGE; /* makes a key */
