@@ -19,11 +19,20 @@ void compaction_fetch_batch(struct compactor *c, const struct compactor_view *v,
     partition_link_send(&c->link, &request, cb);
 }
 
-static void finish_loading(struct compactor *c)
+void compaction_start_serving(struct compactor *c)
 {
     c->loaded = true;
     c->trimmed = false;
     compactor_next(c, compaction_review);
+}
+
+static void finish_loading(struct compactor *c)
+{
+    if (c->precedes_recovery) {
+        compaction_bridge_gaps(c);
+    } else {
+        compaction_start_serving(c);
+    }
 }
 
 /* ---- abandoned passes ---- */
@@ -42,6 +51,8 @@ static void on_first_abandoned_batch(struct partition_link *link,
 
 static void read_abandoned_batch(struct compactor *c, const struct compactor_view *v)
 {
+    const struct shard_recovery *r = &v->copy->recovery;
+    c->precedes_recovery = c->manifest_end > 0 && c->manifest_end <= r->end && !r->complete;
     if (c->position > c->manifest_end) {
         compaction_fetch_batch(c, v, c->manifest_end, on_first_abandoned_batch);
     } else {
@@ -123,6 +134,7 @@ void compaction_load(struct compactor *c, const struct compactor_view *v)
         compactor_wait(c, compaction_load, PUT_WAIT_MS); /* a put that timed out may still commit */
         return;
     }
+    c->loaded &= !c->precedes_recovery; /* the stored manifest still has the gaps */
     c->position = c->manifest_end = v->shard->state.next;
     c->step = read_control_record;
     read_control_record(c, v);

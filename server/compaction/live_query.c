@@ -46,6 +46,7 @@ struct live_query {
  * entry of a large copy's index covers many batches, which every read would otherwise scan. */
 struct position_hint {
     uint64_t group, position_limit; /* identify the generation and the partition */
+    uint64_t committed_ms;          /* a recovered copy uses its lost positions again */
     uint64_t offset, position;
 };
 
@@ -222,6 +223,7 @@ static void add_hint(struct live_query *q, const struct stored_records *records)
     queue->hints[queue->next_hint++ % HINTS] = (struct position_hint){
         .group = q->copy_group,
         .position_limit = q->read.located.position_limit,
+        .committed_ms = q->read.located.committed_ms,
         .offset = q->base + q->result.batches.next_offset,
         .position = took_all ? q->read.position : records->reader.header.first_offset};
 }
@@ -233,7 +235,7 @@ static void apply_hints(struct live_query *q)
     q->copy_group = copy != NULL ? copy->group : 0;
     for (const struct position_hint *h = hints; h < hints + HINTS; h++) {
         if (h->group == q->copy_group && h->position_limit == q->read.located.position_limit &&
-            h->offset <= q->read.offset) {
+            h->committed_ms == q->read.located.committed_ms && h->offset <= q->read.offset) {
             q->read.position = max_u64(q->read.position, h->position);
         }
     }
