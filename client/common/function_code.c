@@ -58,8 +58,8 @@ int function_code_get(struct sluice *s, const char *function, const Sluice__Func
         return SLUICE_E_INVALID;
     }
     int rc = sluice_get(s, stream.text, 0, &from, add_archive_part, &a);
-    if (a.missing > 0 && (rc == 0 || rc == SLUICE_E_EXPIRED)) {
-        /* The archive may have been moved or restored since `code` was read. */
+    if (a.missing > 0 && (rc == 0 || rc == SLUICE_E_EXPIRED || rc == SLUICE_E_AHEAD)) {
+        /* The archive may have been moved, restored, or lost and uploaded again. */
         const struct sluice_position oldest = {.kind = SLUICE_TRIM_HORIZON};
         rc = sluice_get(s, stream.text, 0, &oldest, add_archive_part, &a);
     }

@@ -245,7 +245,8 @@ static int run_update(struct cli *c)
     }
     Sluice__JobInfo *now = reply->jobs[0];
     bool same = archive.data != NULL && now->function != NULL &&
-                cli_archive_same(&archive, now->function->code);
+                cli_archive_same(&archive, now->function->code) &&
+                !cli_archive_is_lost(c, c->words[0], now->function->code);
     if (now->function == NULL) {
         status =
             cli_error("cannot update function %s: you do not have permission to read its settings",

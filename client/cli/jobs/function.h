@@ -22,6 +22,9 @@ int cli_archive_store(struct cli *c, const char *function, const struct cli_arch
 int cli_archive_activate(struct cli *c, Sluice__FunctionCode *code);
 /* Returns true if the archive's SHA-256 equals that of `code`, the function's current code. */
 bool cli_archive_same(const struct cli_archive *a, const Sluice__FunctionCode *code);
+/* Returns true if the cluster no longer has all of the function's archive, as after a recovery. */
+bool cli_archive_is_lost(const struct cli *c, const char *function,
+                         const Sluice__FunctionCode *code);
 /* Polls until the hidden streams of the function or layer exist. Returns the exit status. */
 int cli_archive_wait_ready(struct cli *c, Sluice__JobKind kind);
 

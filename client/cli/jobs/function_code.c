@@ -210,6 +210,20 @@ bool cli_archive_same(const struct cli_archive *a, const Sluice__FunctionCode *c
            memcmp(code->sha256.data, hash, sizeof hash) == 0;
 }
 
+bool cli_archive_is_lost(const struct cli *c, const char *function,
+                         const Sluice__FunctionCode *code)
+{
+    struct sluice *s;
+    uint8_t *archive = NULL;
+    if (sluice_connect(c->endpoints, &s) != 0) {
+        return false;
+    }
+    int rc = function_code_get(s, function, code, &archive);
+    sluice_disconnect(s);
+    free(archive);
+    return rc == SLUICE_E_NOT_FOUND;
+}
+
 /* ---- the upload ---- */
 
 int cli_archive_store(struct cli *c, const char *function, const struct cli_archive *a,

@@ -20,7 +20,8 @@ static uint8_t *fetch_archive(const struct function *f, const char *owner, const
     }
     if (code != 0) {
         err_set(err, "cannot fetch %s: %s", title,
-                code == SLUICE_E_NOT_FOUND ? "a part of it is missing" : sluice_error_text(code));
+                code == SLUICE_E_NOT_FOUND ? "a part of it is missing: upload the archive again"
+                                           : sluice_error_text(code));
         return NULL;
     }
     return archive;
