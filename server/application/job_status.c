@@ -14,6 +14,7 @@
 #include "server/application/job_gather.h"
 #include "server/control/jobs/job_lookup.h"
 #include "server/lane/lane.h"
+#include "server/state/map/map_query.h"
 
 enum { FRESH_LAG_JOBS_MAX = 100 }; /* a longer list shows the lag of the last tick */
 
@@ -54,11 +55,31 @@ int job_status_validate(const struct lane *l, const Sluice__JobStatusQuery *quer
     return 0;
 }
 
-/* Sets the notice of a query that has the output of earlier releases. */
-static void set_notice(Sluice__JobStatus *status, const struct cluster_map *map,
-                       const Sluice__JobInfo *job)
+/* Sets the notice of a query whose results a recovery may have made wrong, and then returns true.
+ * It keeps running, because the surviving copy often lacks nothing. */
+static bool set_loss_notice(Sluice__JobStatus *status, const struct job_definition *d)
 {
-    if (job->query == NULL || job->kafka_output) {
+    enum query_loss loss = d->permitted ? map_query_find_loss(d->map, d->job) : QUERY_LOSS_NONE;
+    if (loss == QUERY_LOSS_NONE) {
+        return false;
+    }
+    char notice[JOB_STATUS_REASON_MAX];
+    snprintf(notice, sizeof notice,
+             "%s when nodes were lost. To compute all results again from the records that its "
+             "sources still have, run 'sluice query resync %s%s'",
+             loss == QUERY_LOSS_STATE ? "its results may be wrong, because its state was recovered"
+                                      : "results may be missing, because a target was recovered",
+             d->job->name, map_query_has_expiring_source(d->map, d->job) ? " --force" : "");
+    status->notice = xstrdup(notice);
+    return true;
+}
+
+/* Sets the notice of a query that needs a repair, or has the output of earlier releases. */
+static void set_notice(Sluice__JobStatus *status, const struct job_definition *d)
+{
+    const struct cluster_map *map = d->map;
+    const Sluice__JobInfo *job = d->job;
+    if (job->query == NULL || set_loss_notice(status, d) || job->kafka_output) {
         return;
     }
     char notice[JOB_STATUS_REASON_MAX];
@@ -82,7 +103,7 @@ static void apply_stored_job(Sluice__JobStatus *status, const struct access_obje
     }
     definition.job = job;
     job_status_apply_definition(status, &definition);
-    set_notice(status, definition.map, job);
+    set_notice(status, &definition);
     job_free(job);
 }
 

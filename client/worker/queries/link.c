@@ -21,6 +21,7 @@ struct query_link {
     uint64_t first, last;
     int code; /* error code of the first put that failed since the last flush */
     char message[SLUICE_MESSAGE_MAX];
+    bool lacks_offset; /* of the last read */
 };
 
 static void format_error(char err[ERR_MAX], int code, const char *message)
@@ -197,8 +198,14 @@ bool query_link_read(struct query_link *l, uint32_t shard, uint64_t offset,
     const struct sluice_position from = {.kind = SLUICE_AT_OFFSET, .offset = offset};
     struct link_read r = {.each = each, .user = user};
     int code = sluice_get(l->s, l->hidden, shard, &from, read_one, &r);
+    l->lacks_offset = code == SLUICE_E_AHEAD || code == SLUICE_E_EXPIRED;
     if (code != 0) {
         format_error(err, code, sluice_message(l->s));
     }
     return code == 0;
+}
+
+bool query_link_lacks_offset(const struct query_link *l)
+{
+    return l->lacks_offset;
 }

@@ -35,5 +35,7 @@ bool query_link_flush(struct query_link *l, uint64_t *first, uint64_t *last, cha
 bool query_link_read(struct query_link *l, uint32_t shard, uint64_t offset,
                      bool (*each)(void *user, uint64_t offset, const struct batch_record *r),
                      void *user, char err[ERR_MAX]);
+/* Returns true if the last read began outside of the shard's records, so that a retry is futile. */
+bool query_link_lacks_offset(const struct query_link *l);
 
 #endif

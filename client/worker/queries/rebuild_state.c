@@ -80,6 +80,8 @@ static bool replay_blocks(struct rebuild_attempt *a, uint32_t partition)
         link != NULL && query_link_read(link, a->before.shards[partition],
                                         a->before.first_offsets[partition], replay_block, &r, err);
     if (link != NULL) {
+        /* After a recovery the blocks may be lost, which counts like an unreadable state. */
+        a->rebuild->engine_failed |= query_link_lacks_offset(link);
         query_link_release(a->run, link);
     }
     return r.ok && (ok || err_fail(a->rebuild->err, "%s", err));

@@ -452,6 +452,9 @@ static int resume_job(struct job_change *x, const Sluice__JobInfo *job)
         /* Workers recognize a restart by another start, so the unused offset counts restarts. */
         start.offset = query.start != NULL ? query.start->offset + 1 : 1;
         query.start = &start;
+        if (x->call->c->map->level >= FEATURE_LEVEL_RECOVERY) { /* map_query_get_restart_ms() */
+            next.latest_ms = controller_time(x->call->c);
+        }
         next.kafka_output = job->kafka_output || enables_kafka_output(x);
         next.query = &query;
         query.n_tables = 0; /* they are unchanged, and their encrypted form may exceed the limit */

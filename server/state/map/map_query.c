@@ -1,0 +1,127 @@
+/* See map_query.h. */
+#include "server/state/map/map_query.h"
+
+#include <ctype.h>
+#include <stdio.h>
+#include <string.h>
+#include <strings.h>
+
+#include "proto/base.h"
+#include "server/state/map/map_compaction.h"
+
+#define WHITESPACE " \t\r\n"
+
+static bool is_name_character(char c)
+{
+    return isalnum((unsigned char)c) || c == '_';
+}
+
+/* Reads a name, which may be in double quotes. Returns the position of the next token. */
+static const char *read_sql_name(const char *p, char name[INTERNAL_NAME_SIZE])
+{
+    p += strspn(p, WHITESPACE);
+    bool quoted = *p == '"';
+    p += quoted;
+    size_t n = 0;
+    while (quoted ? p[n] != '"' && p[n] != '\0' : is_name_character(p[n])) {
+        n++;
+    }
+    snprintf(name, INTERNAL_NAME_SIZE, "%.*s", (int)min_u64(n, INTERNAL_NAME_SIZE), p);
+    p += n + (quoted && p[n] == '"');
+    return p + strspn(p, WHITESPACE);
+}
+
+/* Returns the position after the next occurrence of the keyword in `text` from `p` on, or NULL. */
+static const char *find_keyword(const char *text, const char *p, const char *keyword)
+{
+    size_t n = strlen(keyword);
+    for (; (p = strcasestr(p, keyword)) != NULL; p += n) {
+        if ((p == text || !is_name_character(p[-1])) && !is_name_character(p[n])) {
+            return p + n;
+        }
+    }
+    return NULL;
+}
+
+void map_query_visit_targets(const Sluice__JobInfo *job,
+                             void (*visit)(void *user, const char *stream), void *user)
+{
+    const Sluice__Query *q = job->query;
+    for (size_t i = 0; i < q->n_outputs; i++) {
+        const Sluice__QueryOutput *o = q->outputs[i];
+        const struct internal_name puts = internal_stream_name(INTERNAL_DIRECT_PUTS, o->delivery);
+        visit(user, o->stream[0] != '\0' ? o->stream : puts.text);
+    }
+    if (q->dialect != SLUICE__QUERY__DIALECT__SLUICE) {
+        return;
+    }
+    if (find_keyword(q->text, q->text, "materialized") != NULL) {
+        visit(user, job->name);
+    }
+    for (const char *p = q->text; (p = find_keyword(q->text, p, "into")) != NULL;) {
+        char name[INTERNAL_NAME_SIZE];
+        p = read_sql_name(p, name);
+        bool is_delivery = *p == '.' && strcasecmp(name, "delivery") == 0;
+        p = *p == '.' ? read_sql_name(p + 1, name) : p;
+        const struct internal_name puts = internal_stream_name(INTERNAL_DIRECT_PUTS, name);
+        visit(user, is_delivery ? puts.text : name);
+    }
+}
+
+uint64_t map_query_get_restart_ms(const Sluice__JobInfo *job)
+{
+    return max_u64(job->created_ms, job->latest_ms);
+}
+
+bool map_query_has_expiring_source(const struct cluster_map *m, const Sluice__JobInfo *job)
+{
+    for (size_t i = 0; i < job->query->n_inputs; i++) {
+        const struct map_stream *s =
+            cluster_map_stream(m, job->account, job->query->inputs[i]->stream);
+        if (s != NULL && s->settings.cleanup != CLEANUP_COMPACT) {
+            return true;
+        }
+    }
+    return false;
+}
+
+struct loss_search {
+    const struct cluster_map *map;
+    const Sluice__JobInfo *job;
+    bool found;
+};
+
+static bool has_loss_since(const struct map_stream *s, uint64_t since_ms)
+{
+    for (unsigned i = 0; s != NULL && i < s->n_shards; i++) {
+        const struct shard_recovery *r = &s->shards[i].recovery;
+        if (r->number > 0 && !r->complete && r->at_ms > since_ms) {
+            return true;
+        }
+    }
+    return false;
+}
+
+static void search_stream(void *user, const char *name)
+{
+    struct loss_search *x = user;
+    const struct map_stream *s = cluster_map_stream(x->map, x->job->account, name);
+    uint64_t since_ms = map_query_get_restart_ms(x->job);
+    x->found |= s != NULL && (has_loss_since(s, since_ms) ||
+                              has_loss_since(map_stream_copy(x->map, s), since_ms));
+}
+
+/* A query without partitions has no state, and its targets drop what it writes again. */
+enum query_loss map_query_find_loss(const struct cluster_map *m, const Sluice__JobInfo *job)
+{
+    struct loss_search x = {.map = m, .job = job};
+    if (job->query->partitions > 0) {
+        search_stream(&x, internal_job_items(job->kind, job->name).text);
+        search_stream(&x, internal_job_records(job->kind, job->name).text);
+    }
+    if (x.found) {
+        return QUERY_LOSS_STATE;
+    }
+    map_query_visit_targets(job, search_stream, &x);
+    return x.found ? QUERY_LOSS_RESULTS : QUERY_LOSS_NONE;
+}
