@@ -6,7 +6,10 @@
 
 #include "proto/base.h"
 #include "proto/util/array.h"
+#include "server/control/recovery/impacts.h"
 #include "server/state/map/map_compaction.h"
+#include "server/state/map/map_internal.h"
+#include "server/state/map/map_log_group.h"
 #include "server/state/restore/recovery_record.h"
 
 /* The rows leave half of a frame to the names in them and to the impacts. */
@@ -28,6 +31,15 @@ void recovery_report_note(Sluice__ClusterRecoverReply *reply, const char *note)
     }
 }
 
+/* Returns the name of the owner if the stream's own name has only its id or hash, or else "". */
+static const char *get_owner_name(const struct cluster_map *map, const struct map_stream *s)
+{
+    const struct map_stream *events = internal_stream_is_of(s->name, INTERNAL_OF_LOG_GROUP)
+                                          ? map_internal_owner(map, s->account, s->name)
+                                          : NULL;
+    return events != NULL ? map_log_group_name(events) : map_copy_source_name(map, s);
+}
+
 /* Returns NULL if the list is full. */
 static Sluice__RecoveredShard *add_row(Sluice__ClusterRecoverReply *reply,
                                        const struct cluster_map *map, const struct map_shard *m,
@@ -40,7 +52,7 @@ static Sluice__RecoveredShard *add_row(Sluice__ClusterRecoverReply *reply,
     sluice__recovered_shard__init(row);
     row->account = xstrdup(m->stream->account);
     row->stream = xstrdup(m->stream->name);
-    row->copy_of = xstrdup(map_copy_source_name(map, m->stream));
+    row->copy_of = xstrdup(get_owner_name(map, m->stream));
     row->shard = m->shard;
     row->source = r->node != 0  ? SLUICE__RECOVERED_SHARD__SOURCE__REPLICA
                   : has_section ? SLUICE__RECOVERED_SHARD__SOURCE__BACKUP
@@ -130,6 +142,10 @@ static void limit_rows(Sluice__ClusterRecoverReply *reply)
 void recovery_report_finish(Sluice__ClusterRecoverReply *reply, const struct cluster_map *map)
 {
     add_recovered(reply, map);
+    if (!recovery_add_impacts(map, reply)) {
+        recovery_report_note(reply, "not all affected jobs and groups are listed; 'sluice query "
+                                    "describe' shows whether a query needs a repair");
+    }
     limit_rows(reply);
     if (reply->n_shards < (size_t)reply->stopped_count + reply->recovered_count) {
         recovery_report_note(reply, "not all shards are listed; the log of the controller's leader "
