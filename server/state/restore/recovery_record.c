@@ -2,6 +2,7 @@
 #include "server/state/restore/recovery_record.h"
 
 #include "proto/base.h"
+#include "proto/internal_stream.h"
 #include "server/state/controller_entry.h"
 #include "server/state/restore/backup_entry.h"
 
@@ -94,6 +95,9 @@ struct shard_recovery recovery_record_complete(const struct map_shard *m,
         r.confirmed = earlier->number > 0 ? min_u64(r.confirmed, earlier->confirmed) : r.confirmed;
     }
     r.first = min_u64(max_u64(r.first, earlier->first), r.end);
+    if (internal_stream_is(m->stream->name, INTERNAL_COMPACTED_COPY)) {
+        r.first = 0; /* a lost generation's trim would delete the surviving one (K14) */
+    }
     r.complete = recovery_precedes_opening(m) ||
                  (m->ended && r.end == r.known_end && (earlier->number == 0 || earlier->complete));
     return r;
