@@ -21,16 +21,17 @@ enum { IMPACT_OVERHEAD = 200 }; /* bytes for the other fields */
 /* ---- consequences ---- */
 
 static const char GROUP[] =
-    "These groups may return to earlier committed offsets, and process records again.";
+    "The members of these groups join again, and may process records again.";
 static const char GROUP_SLOT[] =
     "Groups in these slots may lack their recent offsets, or all of them. Without an offset, "
     "auto.offset.reset applies, which can skip records: stop such a group, and reset it.";
 static const char TRANSACTION[] =
-    "The last transactions of these ids may lack records or offsets, although they have committed. "
-    "If a producer reads with a group, stop it, and reset the group to before the loss.";
+    "An undecided transaction of these ids aborts, and their last commits may lack records or "
+    "offsets. To repeat the work of a producer that reads with a group, stop it, and reset the "
+    "group to before the loss.";
 static const char TRANSACTION_SLOT[] =
-    "The transactional ids of these slots may lack their last transactions. Those that were open "
-    "are aborted, and one that was being committed may be partial.";
+    "Producers of these slots must abort, and those whose id is lost must start again. A "
+    "transaction that was being committed may be partial, and the nodes then log its id.";
 static const char APPLICATION[] =
     "These applications and lease tables may return to earlier checkpoints, and process records "
     "again.";
@@ -58,6 +59,9 @@ static const char QUERY_SOURCE[] =
     "The results of these queries may include records that their sources have lost.";
 static const char QUERY_CHECKPOINTS[] =
     "These queries may return to earlier checkpoints. Their targets get no result twice.";
+static const char QUERY_RESTARTS[] =
+    "These queries have lost their checkpoints, and start again. One that had ever been resumed at "
+    "a position makes no progress. Only then run the repair, which repeats all results.";
 static const char JOB_CHECKPOINTS[] =
     "These jobs may return to earlier checkpoints, and deliver or process records again.";
 static const char JOB_SOURCE[] =
@@ -213,7 +217,8 @@ static void add_query(struct job_impact *x)
     match_stream(x, internal_job_items(job->kind, job->name).text);
     match_stream(x, internal_job_records(job->kind, job->name).text);
     if (job->query->partitions == 0) {
-        add_job_impact(x, QUERY_CHECKPOINTS, NULL);
+        bool is_empty = x->cause != NULL && x->cause->is_empty;
+        add_job_impact(x, is_empty ? QUERY_RESTARTS : QUERY_CHECKPOINTS, is_empty ? resync : NULL);
     } else if (add_job_impact(x, QUERY_STATE, resync)) {
         return;
     }
