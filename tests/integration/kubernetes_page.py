@@ -12,7 +12,7 @@ from pathlib import Path
 from checks import check, equal, finish, until_equal, wait_for
 from control_plane import ControlPlane
 
-RELEASES = ("3964c01", "f3b3ac6a", "4de02777", "23dabaa5")
+RELEASES = ("3964c01", "f3b3ac6a", "4de02777", "23dabaa5", "638725863")
 # These functions replace the commands that need a registry or a real kubelet.
 STAND_INS = """
 docker() { [ "$1" != push ] || echo "$2" >>registry; }
