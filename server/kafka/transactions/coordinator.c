@@ -30,6 +30,8 @@ static void report_event(void *arg, const struct kafka_transaction *x,
             "aborting a Kafka transaction whose shard or group was recovered",
         [KAFKA_TRANSACTION_INCOMPLETE] =
             "a committed Kafka transaction may lack records or offsets in a recovered shard",
+        [KAFKA_TRANSACTION_AMBIGUOUS] =
+            "refusing a Kafka commit that may have succeeded before the coordinator's recovery",
         [KAFKA_TRANSACTION_EVICTED] = "evicting an idle transactional id: its coordinator is full"};
     struct kafka_transaction_coordinator *c = arg;
     struct lane *l = c->loop.shard->lane;

@@ -121,6 +121,9 @@ static int16_t end_outdated(struct kafka_transaction *x, const struct kafka_end_
     if (q->committed) {
         bool repeats = x->raise == KAFKA_RAISE_END && x->commit &&
                        is_one_epoch_behind(x, q->producer_id, q->producer_epoch);
+        if (!repeats && x->commit) {
+            kafka_transaction_report(x, KAFKA_TRANSACTION_AMBIGUOUS);
+        }
         return (int16_t)(repeats ? 0 : request_abort(raises));
     }
     int16_t error = (int16_t)(raises ? abort_nothing(x) : 0);

@@ -38,6 +38,7 @@ enum kafka_transaction_event {
     KAFKA_TRANSACTION_PARTICIPANT_RECOVERED,
     /* These are no decisions. */
     KAFKA_TRANSACTION_INCOMPLETE, /* a commit has been delivered to a recovered participant */
+    KAFKA_TRANSACTION_AMBIGUOUS,  /* a refused commit may have repeated the last one (X17) */
     KAFKA_TRANSACTION_EVICTED,
     KAFKA_TRANSACTION_EVENTS
 };

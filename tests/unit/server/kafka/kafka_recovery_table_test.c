@@ -304,7 +304,8 @@ static void x17_a_producer_continues_with_a_new_id(void **state)
         GETS(MUST_ABORT, send_add(p, 3, 1));
         GETS(MUST_ABORT, send_add_group(p, 3, "g"));
         GETS(version == 5 ? ABORTABLE : MUST_ABORT, send_end(p, version, true));
-        if (i < 2) { /* librdkafka omits the abort */
+        assert_int_equal(owner.events[KAFKA_TRANSACTION_AMBIGUOUS], i + 1);
+        if (i < 2) { /* a client may omit the abort */
             SUCCEEDS(p, send_end(p, version, false));
         }
         if (version == 3) {
