@@ -3,6 +3,7 @@
  * Each story loses two nodes that stop exactly one shard. It runs twice: the copy that continues is
  * a replica that was down for the last changes, or the backup. */
 #define CLUSTER_NODES 7
+#include "tests/unit/server/aws/server_endpoint_fixture.h"
 #include "tests/unit/server/cluster/server_backup_fixture.h"
 #include "tests/unit/server/kafka/kafka_transaction_fixture.h"
 
@@ -24,6 +25,7 @@ static struct {
 static void tune_node(struct settings *s, unsigned node)
 {
     kafka_tier_tune(s, node);
+    endpoint(s, node);
     s->time_scale = 1;
     s->controller_nodes = 5;
 }
@@ -233,6 +235,29 @@ RECOVERY_STORY(a_committed_offset_in_the_gap_continues_in_the_child)
     CHECK(f.error == 0 && f.n == 2 && f.next == 3 + OFFSET_JUMP + 2 && measure_lag(w) == 2);
 }
 
+RECOVERY_STORY(a_kinesis_checkpoint_past_the_end_leads_to_the_child)
+{
+    static const char record[] = "{\"StreamName\":\"s\",\"PartitionKey\":\"k\",\"Data\":\"AA==\"}";
+    open_cluster(w);
+    call(w, 200, "PutRecord", record);
+    plan_loss(w, "s");
+    take_copy(w);
+    call_at(w, loss.bystander, 200, "PutRecord", record);
+    char number[1024], iterator[1024], body[2048];
+    member(call_at(w, loss.bystander, 200, "PutRecord", record), "SequenceNumber", number);
+    lose_nodes(w);
+    recover_shard(w);
+
+    snprintf(body, sizeof body,
+             "{\"StreamName\":\"s\",\"ShardId\":\"0\",\"StartingSequenceNumber\":\"%s\","
+             "\"ShardIteratorType\":\"AFTER_SEQUENCE_NUMBER\"}",
+             number);
+    member(call_at(w, loss.bystander, 200, "GetShardIterator", body), "ShardIterator", iterator);
+    snprintf(body, sizeof body, "{\"ShardIterator\":\"%s\"}", iterator);
+    const char *response = call_at(w, loss.bystander, 200, "GetRecords", body);
+    CHECK(strstr(response, "\"Records\":[]") != NULL && strstr(response, "ChildShards") != NULL);
+}
+
 /* ---- coordinators ---- */
 
 static struct test_member join_alone(struct kafka_client *c)
@@ -370,6 +395,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(x15_x16_a_shard_gets_the_decisions_that_it_lost),
         cmocka_unit_test(a_committed_offset_in_the_gap_continues_in_the_child),
+        cmocka_unit_test(a_kinesis_checkpoint_past_the_end_leads_to_the_child),
         cmocka_unit_test(k8_x15_a_group_fences_its_members_and_gets_a_lost_commit),
         cmocka_unit_test(x17_a_coordinator_issues_new_producer_ids),
         cmocka_unit_test(an_application_repeats_no_counter_run_or_version),
