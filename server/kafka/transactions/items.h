@@ -5,7 +5,7 @@
  *                 | u8 raise | u32 timeout ms | u64 active ms
  *                 | u8 phase | u8 commit | u64 serial | i64 producer id at its beginning
  *                 | u64 began ms | u64 map version | u32 n | n * participant, in their order
- *               | u8 version 2, from feature level 18 on | the same | u32 recoveries | u8 n | n * run
+ *               | u8 version 2, from level 18 on | the same | u32 recoveries | u8 n | n * run
  *   run         = u32 transactions | u32 tag (decisions.h); the first ends with the last completion
  *   producer    = i64 id | i16 epoch
  *   participant = u8 0 | u32 shard | 16 bytes stream id | u32 partition
