@@ -106,12 +106,20 @@ static void continue_attempt(void *arg, int code)
     free(x);
 }
 
+bool survivor_was_ordered_since(const struct controller *c, uint64_t group, uint64_t since_ms)
+{
+    const struct actual_group *a = actual_group(c, group);
+    return a != NULL && (a->ordered || a->order_after_ms >= since_ms + RETRY_MS);
+}
+
+/* An operator's recovery that is being proposed may have chosen another copy (V2). */
 void reconcile_survivor(struct controller *c, const struct map_shard *s)
 {
     struct actual_group *a = actual_group(c, s->group);
     struct survivor_attempt plan = {.c = c, .group = s->group};
     bool waiting = a != NULL && (a->ordered || controller_now(c) < a->order_after_ms);
-    if (waiting || !orders_admit_urgent(c) || !plan_attempt(c, s, &plan)) {
+    if (waiting || controller_proposing(c, CONTROLLER_SHARD_RECOVER) || !orders_admit_urgent(c) ||
+        !plan_attempt(c, s, &plan)) {
         return;
     }
     if (a == NULL) { /* followers do not report */

@@ -49,6 +49,8 @@ bool replicas_is_reported_lost(const struct actual_group *a, const struct map_re
 /* Returns true if the shard would continue with its other replica after the loss of the one on
  * `node`. */
 bool survivor_can_continue(const struct controller *c, const struct map_shard *s, uint32_t node);
+/* Returns true if an order to continue alone may have been in flight at or after that time. */
+bool survivor_was_ordered_since(const struct controller *c, uint64_t group, uint64_t since_ms);
 /* Lets a shard without a leader continue, if it has lost one of two voters. */
 void reconcile_survivor(struct controller *c, const struct map_shard *s);
 

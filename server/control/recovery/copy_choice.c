@@ -90,6 +90,12 @@ static bool may_keep_log(const Sluice__ReplicaCopy *c, const Sluice__ReplicaCopy
            (c->kept_term == source->kept_term || c->commit_index <= source->commit_index);
 }
 
+/* Such a voter has every committed entry, even if a joining replica's log is longer. */
+static bool is_one_of_two(const Sluice__ReplicaCopy *c, const struct map_replica *r)
+{
+    return c != NULL && c->n_voters == 2 && !r->joining && !r->leaving && !r->doubtful;
+}
+
 static void choose_replica(const struct shard_evidence *e, const struct backup_entry *backup,
                            struct copy_choice *out)
 {
@@ -109,10 +115,9 @@ static void choose_replica(const struct shard_evidence *e, const struct backup_e
     for (unsigned i = 0; i < e->shard->n_replicas; i++) {
         r->term = max_u64(r->term, e->copies[i] != NULL ? e->copies[i]->current_term : 0);
         out->kept_replicas |= (uint32_t)may_keep_log(e->copies[i], source) << i;
+        out->is_one_of_two |= is_one_of_two(e->copies[i], &e->shard->replicas[i]);
     }
     r->term += TERM_JUMP;
-    const struct map_replica *m = cluster_map_replica(e->shard, r->node);
-    out->is_one_of_two = source->n_voters == 2 && !m->joining && !m->leaving && !m->doubtful;
 }
 
 static void choose_section(struct tail_place section, uint64_t end, uint64_t captured_ms,

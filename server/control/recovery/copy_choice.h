@@ -29,7 +29,7 @@ struct copy_choice {
     struct tail_place section;
     uint32_t kept_replicas;
     const Sluice__ReplicaCopy *newest; /* of the survivors, even if the backup wins; or NULL */
-    bool is_one_of_two;                /* voters, so it may be able to continue without any loss */
+    bool is_one_of_two;                /* a survivor is one of two voters, and may lose nothing */
     bool may_improve;      /* a survivor is installing a snapshot or repairing its log */
     uint32_t damaged_node; /* has a copy that cannot be read; or 0 */
 };

@@ -11,6 +11,7 @@
 #include <string.h>
 
 #include "proto/unpack.h"
+#include "server/control/placement/stream_replicas.h"
 #include "server/control/recovery/report.h"
 #include "server/control/recovery/survey.h"
 #include "server/lane/lane.h"
@@ -32,7 +33,7 @@ struct recovery_run {
     struct survey_request request;
     bool confirm;
     bool is_out_of_contact; /* a survey has found no contact with the declared nodes */
-    uint64_t leading_since_ms, progress_ms, next_ms;
+    uint64_t leading_since_ms, progress_ms, next_ms, survey_ms;
     struct survey *survey;
     struct copy_choice *choices; /* for the survey's shards, while they are being proposed */
     size_t next_choice;
@@ -158,8 +159,11 @@ static void propose_choices(struct controller *c)
 {
     struct recovery_run *x = c->recovery;
     for (; x->next_choice < x->survey->n_shards && x->proposals < PROPOSALS_MAX; x->next_choice++) {
-        if (x->choices[x->next_choice].verdict == COPY_CHOSEN) {
-            propose_choice(c, x->survey->shards[x->next_choice].shard, &x->choices[x->next_choice]);
+        const struct map_shard *m = x->survey->shards[x->next_choice].shard;
+        /* One of two voters may have continued since its inspection (V2). */
+        if (x->choices[x->next_choice].verdict == COPY_CHOSEN &&
+            !survivor_was_ordered_since(c, m->group, x->survey_ms)) {
+            propose_choice(c, m, &x->choices[x->next_choice]);
         }
     }
     if (x->next_choice == x->survey->n_shards && x->proposals == 0) {
@@ -316,6 +320,7 @@ static void start_survey(struct controller *c)
     } else if (code != SLUICE_E_OK) {
         finish_run(c, code, err);
     } else {
+        c->recovery->survey_ms = controller_now(c);
         c->recovery->survey = survey_start(c, &c->recovery->request);
     }
 }
