@@ -7,6 +7,7 @@
 
 #include "proto/unpack.h"
 #include "proto/util/array.h"
+#include "server/control/placement/stream_replicas.h"
 #include "server/control/recovery/recovery.h"
 #include "server/control/recovery/shard_reach.h"
 #include "server/state/map/map_internal.h"
@@ -64,6 +65,14 @@ void survey_release(struct survey *x)
 
 /* ---- the shards ---- */
 
+/* A node that has come back with an empty disk is not declared, but has another generation. */
+static bool has_survived(const struct survey *x, const struct map_shard *m, uint64_t raft_id)
+{
+    const struct map_replica *r = cluster_map_replica(m, raft_id_node(raft_id));
+    return r != NULL && raft_id_make(r->node, r->generation) == raft_id &&
+           !is_declared(x, r->node) && !replicas_is_reported_lost(actual_group(x->c, m->group), r);
+}
+
 /* A leader notices only after a moment that its majority is lost. */
 static bool is_led_by_survivors(const struct survey *x, const struct map_shard *m)
 {
@@ -74,7 +83,7 @@ static bool is_led_by_survivors(const struct survey *x, const struct map_shard *
     unsigned voters = 0, survivors = 0;
     for (unsigned i = 0; i < a->n_peers; i++) {
         voters += a->peers[i].voter;
-        survivors += a->peers[i].voter && !is_declared(x, raft_id_node(a->peers[i].raft_id));
+        survivors += a->peers[i].voter && has_survived(x, m, a->peers[i].raft_id);
     }
     return 2 * survivors > voters;
 }
