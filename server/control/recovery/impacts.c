@@ -32,6 +32,9 @@ static const char TRANSACTION[] =
 static const char TRANSACTION_SLOT[] =
     "Producers of these slots must abort, and those whose id is lost must start again. A "
     "transaction that was being committed may be partial, and the nodes then log its id.";
+static const char TRANSACTIONAL_STREAM[] =
+    "No replica is left to name the transactions in a shard of these streams. Committed ones may "
+    "lack records. Those that were open in the backup may abort, and the nodes then log their ids.";
 static const char APPLICATION[] =
     "These applications and lease tables may return to earlier checkpoints, and process records "
     "again.";
@@ -83,6 +86,7 @@ struct lossy_stream {
     uint64_t recovered_ms; /* of the most recent one */
     uint64_t end_offset;   /* the lowest */
     bool is_empty;         /* one of them had no copy */
+    bool lacks_replica;    /* one of them had none to name its transactions */
 };
 
 struct impact_list {
@@ -144,9 +148,13 @@ static void collect_streams(struct impact_list *l)
         const Sluice__RecoveredShard *s = l->reply->shards[i];
         const struct map_stream *source = map_copy_source(l->map, s->account, s->stream);
         if (is_selected(l, s)) {
-            l->streams[n++] = (struct lossy_stream){
-                s->account, source != NULL ? source->name : s->stream, s->recovered_ms,
-                s->end_offset, s->source == SLUICE__RECOVERED_SHARD__SOURCE__NOTHING};
+            l->streams[n++] =
+                (struct lossy_stream){s->account,
+                                      source != NULL ? source->name : s->stream,
+                                      s->recovered_ms,
+                                      s->end_offset,
+                                      s->source == SLUICE__RECOVERED_SHARD__SOURCE__NOTHING,
+                                      s->source != SLUICE__RECOVERED_SHARD__SOURCE__REPLICA};
         }
     }
     qsort(l->streams, n, sizeof *l->streams, compare_streams);
@@ -159,6 +167,7 @@ static void collect_streams(struct impact_list *l)
         all->recovered_ms = max_u64(all->recovered_ms, s->recovered_ms);
         all->end_offset = min_u64(all->end_offset, s->end_offset);
         all->is_empty |= s->is_empty;
+        all->lacks_replica |= s->lacks_replica;
     }
 }
 
@@ -305,6 +314,11 @@ static void add_owner(struct impact_list *l, const struct lossy_stream *s)
     enum internal_type type = kind != NULL ? kind->type : INTERNAL_UNKNOWN;
     if (stream == NULL) {
         return;
+    }
+    if (s->lacks_replica && map_stream_may_have_transactions(l->map, stream)) {
+        add_impact(l, s,
+                   (struct impact_text){"transactional stream", s->name, TRANSACTIONAL_STREAM,
+                                        RESET_GROUP});
     }
     if (kind == NULL &&
         (map_stream_compacts(l->map, stream) || map_stream_copy(l->map, stream) != NULL)) {

@@ -186,6 +186,16 @@ static void test_transaction_is_named_once(void **state)
         "pending transaction t0: sluice group reset GROUP --stream STREAM --start TIME\n");
 }
 
+static void test_stream_stands_for_unknown_transactions(void **state)
+{
+    (void)state;
+    add_stream("@transactions:3");
+    lose_stream("a", 0);
+    lose_stream("b", 0)->source = SLUICE__RECOVERED_SHARD__SOURCE__BACKUP;
+    expect_impacts(
+        "pending transactional stream b: sluice group reset GROUP --stream STREAM --start TIME\n");
+}
+
 static void test_limit_spares_jobs(void **state)
 {
     (void)state;
@@ -204,9 +214,12 @@ static void test_limit_spares_jobs(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        CASE(test_targets_are_found_in_the_sql),   CASE(test_restart_repairs_only_earlier_losses),
-        CASE(test_expiring_source_gets_no_repair), CASE(test_complete_shard_has_no_impact),
-        CASE(test_transaction_is_named_once),      CASE(test_limit_spares_jobs)};
+    const struct CMUnitTest tests[] = {CASE(test_targets_are_found_in_the_sql),
+                                       CASE(test_restart_repairs_only_earlier_losses),
+                                       CASE(test_expiring_source_gets_no_repair),
+                                       CASE(test_complete_shard_has_no_impact),
+                                       CASE(test_transaction_is_named_once),
+                                       CASE(test_stream_stands_for_unknown_transactions),
+                                       CASE(test_limit_spares_jobs)};
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
