@@ -11,7 +11,6 @@ import json
 import os
 import re
 import shutil
-import subprocess
 import threading
 import time
 from collections.abc import Callable, Iterable
@@ -127,11 +126,16 @@ def create_slots() -> tuple[dict[int, str], dict[int, str]]:
     return groups, ids
 
 
+def locate_slot(stream: str) -> set[int]:
+    """Returns the nodes of a coordinator, whose stream cannot be described."""
+    return {n for n in NODES if f" stream={stream}\n" in Path(f"node-{n}.log").read_text()}
+
+
 def choose_nodes() -> set[int]:
     """Returns two nodes that share a shard of both streams, and a slot of both kinds."""
     kinds = [world.get_replicas("orders"), world.get_replicas("payments")]
     for prefix in ("@kafka:", "@transactions:"):
-        kinds.append([world.get_replicas(f"{prefix}{slot}")[0] for slot in range(SLOTS)])
+        kinds.append([locate_slot(f"{prefix}{slot}") for slot in range(SLOTS)])
     pairs = (set(pair) for pair in itertools.combinations(NODES, 2))
     return next(p for p in pairs if all(any(p <= nodes for nodes in kind) for kind in kinds))
 
@@ -161,7 +165,7 @@ class Load:
         return any(self.lost <= nodes for nodes in world.get_replicas(stream))
 
     def find_stopping(self, prefix: str, names: dict[int, str]) -> str:
-        return next(name for slot, name in names.items() if self.stops(f"{prefix}{slot}"))
+        return next(name for slot, name in names.items() if self.lost <= locate_slot(f"{prefix}{slot}"))
 
     def create_stopping(
         self, pattern: str, create: Callable[[str], Any], prefix: str, drop: Callable[[str], Any]
@@ -243,12 +247,9 @@ class Load:
 
 def follow_advice(load: Load) -> Any:
     """Runs the command that the check names. Returns its report."""
-
-    def find_advice() -> re.Match[str] | None:
-        return re.search(r"sluice cluster recover", run("cluster", "check").stdout)
-
-    check("the check names the command", until(20, find_advice), run("cluster", "check").stdout)
     lost = sorted(load.lost)
+    advice = run("cluster", "check").stdout
+    check("the check names it", f"sluice cluster recover {lost[0]} {lost[1]}" in advice, advice)
     preview = world.await_preview(*lost)
     log(sluice("cluster", "recover", *lost, "--dry-run"))
     named = {impact["name"] for impact in preview["impacts"]}
@@ -308,27 +309,40 @@ def check_backup(since_ms: int) -> None:
     check("the backup runs again", ok, sluice("store", "describe"))
 
 
+def check_salvage(node: int) -> None:
+    """Follows the manual: salvages into an unused prefix, and restores a separate cluster."""
+    backup = (f"file://{world.STORE}/salvaged", "--passphrase-file", "passphrase")
+    world.start(node, "--salvage", *backup)
+    equal("a salvage reports that one node lacks shards", world.processes[node].wait(), 12)
+    separate = len(NODES) + 1
+    world.configure(separate, [separate])
+    world.start(separate)
+    wait_for("the separate cluster is ready", 30, lambda: world.is_ready(separate))
+    endpoint = ("--endpoint", world.address(separate))
+    sluice(*endpoint, "cluster", "restore", *backup)
+    salvaged = set(world.parse_orders(sluice(*endpoint, "get", "orders")))
+    stored = set(world.parse_orders(sluice("get", "orders")))
+    check("the node has kept its records", salvaged & stored, salvaged)
+    world.kill(separate)
+
+
 def check_lost_nodes(load: Load) -> None:
     returning, replaced = sorted(load.lost)
-    files = {file for file in Path(f"node-{returning}").rglob("*") if file.is_file()}
     world.start(returning)
     until(20, lambda: world.processes[returning].poll() is not None)
     equal("a declared node exits when it returns", world.processes[returning].poll(), 11)
     world.kill(returning)
-    equal("it keeps its data", {file for file in files if not file.exists()}, set())
-    salvage = ("--salvage", f"file://{world.STORE}/salvaged", "--passphrase-file", "passphrase")
-    world.start(returning, *salvage)
-    equal("it can be salvaged", world.processes[returning].wait(), 0)
+    check_salvage(returning)
     shutil.rmtree(f"node-{replaced}")
     world.start(replaced)
     check("an empty machine takes a lost id", until(30, lambda: world.is_ready(replaced)))
-    audit = "".join(run("audit", "show", f"node-{n}").stdout for n in set(NODES) - load.lost)
+    audit = "".join(sluice("audit", "show", f"node-{n}/audit") for n in set(NODES) - load.lost)
     lines = [line for line in audit.splitlines() if "RecoverCluster" in line]
     check("the audit log has the command", any("confirmed" in line for line in lines), lines)
 
 
 def main() -> None:
-    world.start_cluster(len(NODES), "--controller-nodes", "5", zones=3)
+    world.start_cluster(len(NODES), zones=3)
     world.start_backup()
     world.start_worker()
     world.create_orders("orders", "--shards", 12)

@@ -68,7 +68,7 @@ def check_recovery(stopped: set[int]) -> None:
 
 
 def main() -> None:
-    world.start_cluster(5, "--controller-nodes", "5")
+    world.start_cluster(5)
     sluice("stream", "create", "orders", "--shards", 20)
     sluice("put", "orders", lines=RECORDS)
     stopped = {n for n, nodes in enumerate(world.get_replicas("orders")) if nodes >= set(LOST)}

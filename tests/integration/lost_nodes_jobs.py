@@ -195,7 +195,6 @@ def check_views(jobs: Jobs, repairs: dict[str, str]) -> None:
         notice = describe("query", "describe", view)["notice"]
         if view in repairs:
             check(f"{view} names its repair", repairs[view] in notice, notice)
-            log(f"{view}: {describe('query', 'describe', view)['state']}")
             world.run_repair(repairs[view])
         equal(f"{view} then has no notice", describe("query", "describe", view)["notice"], "")
     equal("repaired views are right", until_equal(60, jobs.list_wrong_views, []), [])

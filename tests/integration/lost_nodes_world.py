@@ -83,20 +83,23 @@ def kill(*nodes: int) -> None:
         processes[node].wait()
 
 
-def start_cluster(count: int, *options: str, zones: int = 0) -> None:
+def configure(node: int, members: Iterable[int], *options: str) -> None:
     """Replicas stay where they are first placed, so that a test can choose what it loses."""
+    commands[node] = [
+        *(f"{BUILD}/sluiced", "--node-id", str(node), "--data", f"node-{node}"),
+        *("--cluster", ",".join(f"{n}={address(n)}" for n in members)),
+        *("--listen", address(node), "--kinesis", address(node, AWS)),
+        *("--admin", address(node, ADMIN), "--kafka", address(node, KAFKA)),
+        *("--lanes", "1", "--limits", "off", "--rebalance", "false"),
+        *("--store-directory", str(STORE), *options),
+    ]
+
+
+def start_cluster(count: int, *options: str, zones: int = 0) -> None:
     nodes = range(1, count + 1)
     STORE.mkdir()
     for node in nodes:
-        commands[node] = [
-            *(f"{BUILD}/sluiced", "--node-id", str(node), "--data", f"node-{node}"),
-            *("--cluster", ",".join(f"{n}={address(n)}" for n in nodes)),
-            *("--listen", address(node), "--kinesis", address(node, AWS)),
-            *("--admin", address(node, ADMIN), "--kafka", address(node, KAFKA)),
-            *("--lanes", "1", "--limits", "off", "--rebalance", "false"),
-            *("--store-directory", str(STORE), *options),
-            *(("--zone", f"zone-{node % zones}") if zones else ()),
-        ]
+        configure(node, nodes, *options, *(("--zone", f"zone-{node % zones}") if zones else ()))
         start(node)
     os.environ["SLUICE_ENDPOINTS"] = addresses(nodes)
     wait_for("the nodes are ready", 30, lambda: all(map(is_ready, nodes)))

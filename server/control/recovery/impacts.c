@@ -206,7 +206,7 @@ static bool add_job_impact(struct job_impact *x, const char *consequence, const 
     return cause != NULL;
 }
 
-/* Writes "sluice COMMAND OPTIONS NAME". A job's name needs no quotes, but may resemble an option. */
+/* Writes a command for a job, whose name needs no quotes but may resemble an option. */
 static void format_command(char out[ERR_MAX], const char *command, const char *name,
                            const char *options)
 {
