@@ -95,8 +95,10 @@ struct shard_recovery recovery_record_complete(const struct map_shard *m,
         r.confirmed = earlier->number > 0 ? min_u64(r.confirmed, earlier->confirmed) : r.confirmed;
     }
     r.first = min_u64(max_u64(r.first, earlier->first), r.end);
-    if (internal_stream_is(m->stream->name, INTERNAL_COMPACTED_COPY)) {
-        r.first = 0; /* a lost generation's trim would delete the surviving one (K14) */
+    /* Only a compactor trims these, for a generation that may be lost. It repeats that (K14). */
+    if (internal_stream_is(m->stream->name, INTERNAL_COMPACTED_COPY) ||
+        m->stream->settings.cleanup == CLEANUP_COMPACT) {
+        r.first = 0;
     }
     r.complete = recovery_precedes_opening(m) ||
                  (m->ended && r.end == r.known_end && (earlier->number == 0 || earlier->complete));
