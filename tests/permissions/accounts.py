@@ -13,7 +13,7 @@ CLUSTER_WIDE = {
     for name in (
         *("Backup", "ChangeNode", "ChangeSettings", "GetAuditLog", "GetClusterStatus"),
         *("GetMetrics", "Rebalance", "RenewKeys", "Restore", "RunJobs", "TransferShard"),
-        *("ChangeQuotas", "UpdateStreamLimits"),
+        *("ChangeQuotas", "RecoverCluster", "UpdateStreamLimits"),
     )
 }
 
