@@ -45,6 +45,7 @@ def check_preview(stopped: set[int]) -> None:
     text = sluice("cluster", "recover", *LOST, "--dry-run", "--yes")
     check("the text names the nodes", "declare nodes 4, 5 permanently lost" in text, text)
     equal("it has a row for each shard", text.count("stream orders"), len(stopped))
+    check("users' names cannot control the terminal", "group red?[31m" in text, text)
     text = check_failure("a script must confirm", LOST, 1, "add --yes to confirm")
     check("it gets the preview", "stream orders" in text, text)
     check_failure("a node that is down must be declared", (4, "--yes"), 1, "node 5")
@@ -71,6 +72,8 @@ def main() -> None:
     world.start_cluster(5)
     sluice("stream", "create", "orders", "--shards", 20)
     sluice("put", "orders", lines=RECORDS)
+    for number in range(20):
+        sluice("group", "reset", f"red\x1b[31m{number}", "--stream", "orders", "--start", "oldest")
     stopped = {n for n, nodes in enumerate(world.get_replicas("orders")) if nodes >= set(LOST)}
     assert stopped, "no shard is on both nodes"
     check_refusals()

@@ -5,6 +5,8 @@ are created until each kind of internal stream is on nodes 4 to 6 once. For "cur
 nodes 4 and 5 are lost; for "lagging", node 6 has been down before. Otherwise all three are lost.
 """
 
+import base64
+import collections
 import functools
 import hashlib
 import json
@@ -18,6 +20,7 @@ from typing import Any
 
 import boto3
 import lost_nodes_world as world
+import mock_http
 from checks import check, equal, finish, until, until_equal, wait_for
 from lost_nodes_world import describe, log, run, sluice
 
@@ -26,6 +29,7 @@ LOST = (4, 5) if COPY in ("current", "lagging") else (4, 5, 6)
 CANDIDATES_MAX = 60
 CHECKPOINT_S = 70  # a query saves its state once a minute
 orders: list[int] = []
+mapped: dict[str, list[int]] = collections.defaultdict(list)
 endpoint = f"http://{world.address(1, world.AWS)}"
 logs = boto3.client("logs", endpoint_url=endpoint)
 firehose = boto3.client("firehose", endpoint_url=endpoint)
@@ -47,6 +51,24 @@ create_doomed = functools.partial(create_on, {4, 5, 6})
 
 def hash_log_group(name: str) -> str:
     return hashlib.md5(name.encode()).hexdigest()
+
+
+class Function(mock_http.Handler):
+    """An HTTP function that keeps the orders of each mapping, whose name is the path."""
+
+    def do_POST(self) -> None:
+        for record in json.loads(self.body)["Records"]:
+            order = json.loads(base64.b64decode(record["kinesis"]["data"]))
+            mapped[self.path[1:]].append(order["id"])
+        self.respond(200, {})
+
+
+def read_mapping(name: str) -> list[int]:
+    return mapped[name][:]
+
+
+def read_stream(name: str) -> list[int]:
+    return world.parse_orders(run("get", name).stdout)
 
 
 class Jobs:
@@ -74,16 +96,33 @@ class Jobs:
             for prefix, part in (("table", str), ("compacted", world.get_copy_name))
         ]
         self.function = create_doomed("f", self.create_function, ">function:{}".format)
+        self.layer = create_doomed("layer", self.create_layer, ">layer:{}".format)
+        sluice("function", "update", self.function, "--layers", f"{self.layer}:1")
         self.stream = create_doomed("stream", world.create_orders, str)
         self.application = create_doomed("app", self.create_application, "@{}".format)
         world.create_delivery("reader", "--from", self.stream)
         world.start_consumer("reader", self.stream)
+        self.server = mock_http.Server(Function).start()
+        self.mapping = create_doomed(
+            "mapping", lambda name: self.create_mapping(name, self.source), "@mapping:{}".format
+        )
+        self.create_mapping("reader", self.stream)
+        self.tailed = create_doomed("tailed", world.create_orders, str)
+        Path("orders.txt").touch()
+        agent = (f"{world.BUILD}/sluice-agent", "--checkpoints", "agent.checkpoints")
+        world.spawn("agent", [*agent, "--stream", self.tailed, str(Path("orders.txt").resolve())])
         self.producer = world.Producer(self.stream)
         self.round = 0
 
     def create_view(self, name: str) -> None:
         world.create_view(name, self.source)
         self.views.append(name)
+
+    def create_mapping(self, name: str, stream: str) -> None:
+        url = f"{self.server.url}/{name}"
+        sluice("connection", "create", name, "--kind", "http", "--address", url)
+        sluice("function", "create", name, "--http", name)
+        sluice("mapping", "create", name, "--from", stream, "--function", name, "--start", "oldest")
 
     def create_application(self, name: str) -> None:
         world.start_consumer(name, self.source)
@@ -108,12 +147,20 @@ class Jobs:
         runtime = ("--runtime", "provided.al2023", "--handler", "bootstrap")
         sluice("function", "create", name, "--zip", "code.zip", *runtime)
 
+    def create_layer(self, name: str) -> None:
+        with zipfile.ZipFile("layer.zip", "w") as archive:
+            archive.writestr("layer.txt", "present")
+        sluice("function", "layer", "publish", name, "--zip", "layer.zip")
+
     def write(self) -> None:
         """Writes a round of records to everything."""
         self.round += 1
         numbers = range(len(orders), len(orders) + 50)
         orders.extend(numbers)
-        sluice("put", self.source, lines="".join(world.format_order(n) + "\n" for n in numbers))
+        lines = "".join(world.format_order(n) + "\n" for n in numbers)
+        sluice("put", self.source, lines=lines)
+        with open("orders.txt", "a") as file:
+            file.write(lines)
         record = {"Data": world.format_order(self.round).encode()}
         firehose.put_record(DeliveryStreamName=self.direct, Record=record)
         for table in self.tables:
@@ -224,7 +271,11 @@ def check_function(jobs: Jobs, repairs: dict[str, str]) -> None:
         error = until(20, lambda: "upload the archive again" in str(invoke()))
         check("a call says how to repair the code", error, invoke())
         world.run_repair(repairs[jobs.function], FILE="code.zip")
-    check("the function works", until(30, lambda: '"code": "3"' in invoke().stdout), invoke())
+    equal("only a lost layer needs a repair", jobs.layer in repairs, COPY == "empty")
+    if jobs.layer in repairs:
+        world.run_repair(repairs[jobs.layer], FILE="layer.zip")
+    result = json.loads(until(30, lambda: invoke().stdout) or "{}")
+    equal("the function works", (result.get("code"), result.get("layer")), ("3", "present"))
 
 
 def check_readers(jobs: Jobs, sent_before: int) -> None:
@@ -241,10 +292,13 @@ def check_readers(jobs: Jobs, sent_before: int) -> None:
         ("reader", world.read_delivery, numbers),
         (jobs.application, world.read_consumer, orders),
         (jobs.delivery, world.read_delivery, orders),
+        ("reader", read_mapping, numbers),
+        (jobs.mapping, read_mapping, orders),
+        (jobs.tailed, read_stream, orders if COPY == "current" else orders[-100:]),
     ):
         missing = until_equal(60, lambda n=name, r=read, e=expected: set(e) - set(r(n)), set())
         equal(f"{read.__name__} of {name} has every record", missing, set())
-        if COPY == "current" and read is world.read_delivery:
+        if COPY == "current" and read in (world.read_delivery, read_stream):
             equal(f"{name} has each once", len(read(name)), len(set(read(name))))
 
 
@@ -258,7 +312,8 @@ def main() -> None:
     source = {"backup": "backup", "empty": "nothing"}.get(COPY, "replica")
     check(f"shards continue from: {source}", source in {s["source"] for s in report["shards"]})
     named = {impact["name"] for impact in report["impacts"]}
-    expected = {jobs.delivery, jobs.direct, jobs.application, *jobs.tables, *jobs.log_groups}
+    expected = {jobs.delivery, jobs.direct, jobs.mapping, jobs.application}
+    expected |= {*jobs.tables, *jobs.log_groups}
     equal("the report names what is affected", expected - named, set())
     repairs = {i["name"]: i["repair"] for i in report["impacts"] if i["repair"]}
     log("recovered")
