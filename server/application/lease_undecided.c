@@ -20,7 +20,7 @@ bool leases_may_start_undecided(const struct leases *t)
 bool lease_needs_undecided_check(const struct leases *t, const struct application_lease *l)
 {
     const struct map_shard *m = l->in_map;
-    return m != NULL && m->kafka_producers == DEDUPE_KAFKA_PRODUCERS &&
+    return m != NULL && (m->kafka_producers == DEDUPE_KAFKA_PRODUCERS || m->recovery.number > 0) &&
            m->ended_ms >= t->decided_before_ms && l->run != t->run && l->checked_run != t->run &&
            lease_done(t, l) && map_stream_may_have_transactions(t->map, m->stream);
 }

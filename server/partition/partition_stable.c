@@ -12,7 +12,7 @@ static uint64_t *find_settled_slot(struct lane *l, uint64_t group)
 
 static bool is_settled(struct lane *l, const struct map_shard *ended)
 {
-    if (ended->kafka_producers != DEDUPE_KAFKA_PRODUCERS) {
+    if (ended->kafka_producers != DEDUPE_KAFKA_PRODUCERS && ended->recovery.number == 0) {
         return true;
     }
     uint64_t *slot = find_settled_slot(l, ended->group);

@@ -7,6 +7,9 @@
 #include "proto/base.h"
 #include "proto/batch.h"
 #include "proto/util/cursor.h"
+#include "server/state/restore/recovery_record.h"
+
+enum { KAFKA_SEQUENCE_HALF = BATCH_KAFKA_SEQUENCE_MAX / 2 };
 
 struct producer {
     uint8_t id[DEDUPE_ID];
@@ -198,6 +201,15 @@ static enum dedupe_verdict kafka_check_order(uint32_t epoch, uint64_t next,
     return k->sequence == (k->epoch > epoch ? 0 : next) ? DEDUPE_NEW : DEDUPE_GAP;
 }
 
+/* Returns true if the batch may follow ones that a recovery has lost. Only the jump of a recovery
+ * puts a producer's newest batch that far before this shard. */
+static bool may_follow_lost_batches(const struct producer *p, const struct dedupe_key *k)
+{
+    bool is_ahead = ((k->sequence - p->last) & BATCH_KAFKA_SEQUENCE_MAX) < KAFKA_SEQUENCE_HALF;
+    return (int64_t)p->window[p->n - 1].offset <= -(int64_t)RECOVERY_OFFSET_JUMP &&
+           (k->epoch > p->epoch || is_ahead);
+}
+
 static enum dedupe_verdict kafka_decide(const struct dedupe *table, const struct dedupe_key *k,
                                         struct dedupe_numbers *numbers)
 {
@@ -216,7 +228,7 @@ static enum dedupe_verdict kafka_decide(const struct dedupe *table, const struct
             return DEDUPE_DUPLICATE;
         }
     }
-    return v;
+    return v == DEDUPE_GAP && may_follow_lost_batches(p, k) ? DEDUPE_NEW : v;
 }
 
 static enum dedupe_verdict kafka_decide_in_flight(struct dedupe_pending *newest,
@@ -511,6 +523,17 @@ bool dedupe_page_check(const uint8_t *page, size_t n, uint32_t *total)
               (uint64_t)get_u32(page) + table->count <= *total;
     dedupe_close(table);
     return ok;
+}
+
+void dedupe_page_add_gap(uint8_t *page, size_t n, uint64_t gap)
+{
+    put_u64(page + PAGE_HEADER, max_u64(get_u64(page + PAGE_HEADER), 1));
+    for (size_t pos = PAGE_HEADER + 12; pos < n;) {
+        unsigned window = page[pos + 28];
+        for (pos += PRODUCER_FIXED; window-- > 0; pos += NUMBERS_SIZE) {
+            put_u64(page + pos, get_u64(page + pos) - gap);
+        }
+    }
 }
 
 void dedupe_page_apply(struct dedupe *d, const uint8_t *page, size_t n)

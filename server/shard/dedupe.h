@@ -85,6 +85,9 @@ void dedupe_page_encode(const struct dedupe *d, uint32_t skip, uint64_t end, str
 void dedupe_page_encode_forgotten(uint32_t skip, struct out_buffer *out);
 /* Returns false if the page is malformed. *total receives the number of producers in all pages. */
 bool dedupe_page_check(const uint8_t *page, size_t n, uint32_t *total);
+/* Adapts a valid page to a shard that begins `gap` offsets after the closed one's end. Producers
+ * that the page lacks may have written into the gap, so they count as forgotten. */
+void dedupe_page_add_gap(uint8_t *page, size_t n, uint64_t gap);
 /* Adds the producers of a valid page, if it is the next one. */
 void dedupe_page_apply(struct dedupe *d, const uint8_t *page, size_t n);
 

@@ -12,11 +12,14 @@
 #include "sluice.pb-c.h"
 
 enum { PAGE_TIMEOUT_MS = 1000, PAGE_RETRY_MS = 11000, WARN_INTERVAL_MS = 10000 };
-_Static_assert((int)DEDUPE_KAFKA_FORGOTTEN == MAP_PRODUCERS_FORGOTTEN, "a recovery stores it");
+_Static_assert((int)DEDUPE_KAFKA_FORGOTTEN == MAP_PRODUCERS_FORGOTTEN &&
+                   (int)DEDUPE_KAFKA_PRODUCERS == MAP_PRODUCERS_KNOWN,
+               "a recovery stores these values");
 
 struct shard_inheritance {
     struct front_shard_call *call; /* in flight, or NULL */
     bool has_failed;
+    uint64_t gap; /* between the predecessor's end and this shard's base, after a recovery */
     uint64_t warned_ms;
     struct out_buffer page; /* empty during a call; it follows `skip` of `total` producers */
     uint32_t skip, total;
@@ -50,6 +53,9 @@ static void on_page(const struct front_shard_result *r, void *user)
     if (!x->has_failed) { /* otherwise the next tick logs a warning and starts another call */
         x->page.len = 0;
         out_append(&x->page, m->page.data, m->page.len);
+        if (x->gap > 0) {
+            dedupe_page_add_gap(x->page.data, x->page.len, x->gap);
+        }
         shard_control_step(s);
     }
     node_call_free(l, r->call);
@@ -116,6 +122,7 @@ bool shard_inherit_step(struct shard *s, const struct map_shard *m, struct shard
         return true;
     } else if (x->page.len == 0 || x->skip != copied) {
         if (x->call == NULL && !s->lane->closing) {
+            x->gap = m->base - min_u64(m->base, previous->base + previous->ended_offset);
             request_page(s, previous, copied);
         }
         return false;

@@ -19,7 +19,7 @@
 enum { PARENTS_MAX = 2, CHILDREN_MAX = 2, NAME_MAX_LEN = 249, CONTROLLER_GROUP = 1 };
 /* Only a stream's name can exceed SHORT_NAME_MAX, and only from FEATURE_LEVEL_LONG_NAMES. */
 enum { SHORT_NAME_MAX = 128 };
-enum { MAP_PRODUCERS_FORGOTTEN = 1 }; /* a value of map_shard.kafka_producers */
+enum { MAP_PRODUCERS_FORGOTTEN = 1, MAP_PRODUCERS_KNOWN }; /* for map_shard.kafka_producers */
 
 enum node_state { NODE_ALIVE, NODE_DEAD, NODE_DRAINING, NODE_REMOVED, NODE_JOINING };
 

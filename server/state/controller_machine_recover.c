@@ -131,11 +131,13 @@ static void add_child(struct controller_machine *m, struct map_stream *s, uint32
     partition_chains_attach(s, child, m->index);
 }
 
-/* The successor's base passes every offset that a lost record can have had (V5). */
+/* The successor's base passes every offset that a lost record can have had (V5). By that jump it
+ * also recognizes producers whose last batches may be lost. Without it, they are forgotten. */
 static void end_shard(const struct controller_machine *m, struct map_stream *s,
-                      struct map_shard *shard)
+                      struct map_shard *shard, bool keeps_producers)
 {
     const struct shard_recovery *r = &shard->recovery;
+    bool passes_producers = !shard->ended && r->node != 0;
     if (!shard->ended) {
         shard->ended = true;
         shard->ended_ms = max_u64(m->time_ms, r->last_ms);
@@ -143,8 +145,8 @@ static void end_shard(const struct controller_machine *m, struct map_stream *s,
         partition_chains_end(s, shard);
     }
     shard->ended_offset = r->end;
-    if (!r->complete && s->n_partitions > 0) {
-        shard->kafka_producers = MAP_PRODUCERS_FORGOTTEN; /* their last sequences may be lost */
+    if (!r->complete && s->n_partitions > 0 && !keeps_producers) {
+        shard->kafka_producers = passes_producers ? MAP_PRODUCERS_KNOWN : MAP_PRODUCERS_FORGOTTEN;
     }
 }
 
@@ -160,8 +162,9 @@ int machine_shard_recover(struct controller_machine *m, const struct controller_
     }
     uint32_t number = shard->shard;
     bool is_unopened = recovery_precedes_opening(shard);
+    bool is_lossless = recovery_repeats_loss(shard, &e->recovery);
     shard->recovery = recovery_record_complete(shard, &e->recovery);
-    shard->recovery.at_ms = m->time_ms;
+    shard->recovery.at_ms = is_lossless ? shard->recovery.at_ms : m->time_ms;
     if (e->recovery.node != 0) {
         keep_survivors(m, shard, e);
     } else {
@@ -177,7 +180,7 @@ int machine_shard_recover(struct controller_machine *m, const struct controller_
             add_child(m, s, number, e);
         }
         if (cluster_map_shard(s, number)->closed) {
-            end_shard(m, s, cluster_map_shard(s, number));
+            end_shard(m, s, cluster_map_shard(s, number), is_lossless && e->recovery.node != 0);
         }
     }
     machine_index_shards(m, s);

@@ -62,6 +62,8 @@ def check_recovery(stopped: set[int]) -> None:
     equal("all shards take records", len(sluice("get", "orders").split()), 400)
     again = describe("cluster", "recover", *LOST, "--yes")
     equal("a repetition recovers nothing", (again["state"], again["shards"]), ("recovered", []))
+    text = sluice("cluster", "recover", *LOST, "--yes")
+    check("it leads to the earlier result", "recover' without nodes" in text, text)
     earlier = json.loads(sluice("cluster", "recover", "-o", "json"))
     equal("the recovery is listed", (earlier["state"], list_shards(earlier)), ("earlier", stopped))
     world.check_health()

@@ -147,8 +147,12 @@ static int recover_shards(struct recover_command *x, const Sluice__ClusterRecove
                x->n_nodes > 0 ? ", and declared " : "", x->node_list,
                x->n_nodes > 0 ? " permanently lost" : "");
         recover_report_print(&r);
-        puts("\nThe cluster now restores its replicas: see 'sluice cluster status'. To list all "
-             "recovered shards, run 'sluice cluster recover' without nodes.");
+        puts("\nThe cluster now restores its replicas: see 'sluice cluster status'.");
+        if (preview->recovered_count > 0) {
+            printf("Earlier or interrupted commands have recovered %" PRIu32 " shard%s. To list "
+                   "all losses and repairs, run 'sluice cluster recover' without nodes.\n",
+                   preview->recovered_count, get_plural_ending(preview->recovered_count));
+        }
     }
     recover_report_deinit(&r);
     cli_free(reply);

@@ -90,6 +90,21 @@ struct recover_report recover_report_select_stopped(const Sluice__ClusterRecover
     return r;
 }
 
+/* A closed shard that loses nothing more keeps the time of its earlier loss. Returns its row in the
+ * preview if it was among the stopped shards, or else NULL. */
+static const Sluice__RecoveredShard *find_repeated(const Sluice__ClusterRecoverReply *preview,
+                                                   const Sluice__RecoveredShard *s)
+{
+    for (size_t i = 0; preview != NULL && i < preview->n_shards; i++) {
+        const Sluice__RecoveredShard *p = preview->shards[i];
+        if (p->recovered_ms == 0 && p->complete && p->shard == s->shard &&
+            strcmp(p->stream, s->stream) == 0 && strcmp(p->account, s->account) == 0) {
+            return p;
+        }
+    }
+    return NULL;
+}
+
 struct recover_report recover_report_select_recovered(const Sluice__ClusterRecoverReply *reply,
                                                       const Sluice__ClusterRecoverReply *preview)
 {
@@ -98,8 +113,10 @@ struct recover_report recover_report_select_recovered(const Sluice__ClusterRecov
     struct recover_report r =
         open_report(reply, reply->n_impacts + (preview != NULL ? preview->n_impacts : 0));
     for (size_t i = 0; i < reply->n_shards; i++) {
-        if (reply->shards[i]->recovered_ms >= since_ms) {
-            r.shards[r.n_shards++] = reply->shards[i];
+        const Sluice__RecoveredShard *s = reply->shards[i];
+        s = s->recovered_ms >= since_ms ? s : find_repeated(preview, s);
+        if (s != NULL) {
+            r.shards[r.n_shards++] = s;
         }
     }
     r.n_all_shards =

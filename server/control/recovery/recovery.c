@@ -140,9 +140,11 @@ static void propose_choice(struct controller *c, const struct map_shard *m,
     memcpy(e.stream_id, m->stream->id, sizeof e.stream_id);
     if (controller_place_shards(c, m->stream->replicas, &e) && propose_entry(c, &e)) {
         const struct shard_recovery r = recovery_record_complete(m, &choice->recovery);
+        bool repeats = recovery_repeats_loss(m, &choice->recovery);
+        uint64_t lost = repeats ? 0 : r.known_end - r.end;
         struct lane_metrics *metrics = &c->o.node->lanes[0]->metrics;
         metrics->shards_recovered_total++;
-        metrics->recovery_lost_records_total += r.known_end - r.end;
+        metrics->recovery_lost_records_total += lost;
         log_warn(c->o.log, "recovering a shard that has lost its majority",
                  "stream=%s account=%s shard=%" PRIu32 " source=%s replica=%" PRIu32 " end=%" PRIu64
                  " complete=%d lost_at_least=%" PRIu64,
@@ -150,7 +152,7 @@ static void propose_choice(struct controller *c, const struct map_shard *m,
                  r.node != 0               ? "replica"
                  : choice->section.len > 0 ? "backup"
                                            : "nothing",
-                 r.node, r.end, r.complete, r.known_end - r.end);
+                 r.node, r.end, r.complete || repeats, lost);
     }
     free(e.placement);
 }
@@ -228,7 +230,8 @@ static void finish_with_report(struct controller *c)
     char note[ERR_MAX], title[STREAM_TITLE_MAX];
     x->reply = recovery_report_new();
     x->reply->now_ms = controller_time(c);
-    if (store_backup_sections(c, &unused, note) == STORE_BACKUP_PAUSED) {
+    enum store_backup_access access = store_backup_sections(c, &unused, note);
+    if (access == STORE_BACKUP_PAUSED || access == STORE_BACKUP_OFF) {
         recovery_report_note(x->reply, note);
     }
     for (size_t i = x->survey->n_shards; i-- > 0;) {
@@ -430,8 +433,8 @@ void recovery_lead(struct call *call)
         drop_run(c);
     } else if (controller_now(c) >= call->began_ms + CALL_WAIT_MS) {
         call_error(call, SLUICE_E_BUSY,
-                   is_same_request(x, &wanted) ? "the recovery is running: repeat the request"
-                                               : "another recovery is running");
+                   is_same_request(x, &wanted) ? "still working on the stopped shards"
+                                               : "waiting for another recovery or preview");
     } else {
         call_wait(call);
     }

@@ -82,6 +82,11 @@ void recovery_report_add(Sluice__ClusterRecoverReply *reply, const struct cluste
 {
     struct shard_recovery r = recovery_record_complete(m, &choice->recovery);
     r.complete |= choice->is_one_of_two && m->n_replicas == 2;
+    if (recovery_repeats_loss(m, &choice->recovery)) {
+        r.complete = true;
+        r.known_end = r.end;
+        r.at_ms = 0;
+    }
     reply->stopped_count++;
     Sluice__RecoveredShard *row = add_row(reply, map, m, &r, choice->section.len > 0);
     const Sluice__ReplicaCopy *copy = choice->newest;

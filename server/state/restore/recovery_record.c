@@ -83,6 +83,13 @@ bool recovery_precedes_opening(const struct map_shard *m)
     return false;
 }
 
+bool recovery_repeats_loss(const struct map_shard *m, const struct shard_recovery *planned)
+{
+    const struct shard_recovery *earlier = &m->recovery;
+    return m->ended && earlier->number > 0 && !earlier->complete && planned->end == earlier->end &&
+           planned->end == m->ended_offset;
+}
+
 struct shard_recovery recovery_record_complete(const struct map_shard *m,
                                                const struct shard_recovery *planned)
 {
@@ -93,6 +100,10 @@ struct shard_recovery recovery_record_complete(const struct map_shard *m,
     if (m->ended) { /* otherwise the offsets of an earlier loss have been assigned again */
         r.known_end = max_u64(r.known_end, max_u64(m->ended_offset, earlier->known_end));
         r.confirmed = earlier->number > 0 ? min_u64(r.confirmed, earlier->confirmed) : r.confirmed;
+    }
+    if (recovery_repeats_loss(m, planned)) {
+        r.at_ms = earlier->at_ms;
+        r.last_ms = earlier->last_ms;
     }
     r.first = min_u64(max_u64(r.first, earlier->first), r.end);
     /* Only a compactor trims these, for a generation that may be lost. It repeats that (K14). */

@@ -28,6 +28,9 @@ void recovery_entry_decode(struct controller_entry *e, struct cursor *c);
 
 /* Returns true if the shard cannot have accepted anything, because a parent has not ended. */
 bool recovery_precedes_opening(const struct map_shard *m);
+/* Returns true if the copy has all that an earlier recovery left of a closed shard. The record then
+ * keeps the times of the earlier loss, which must not be reported or repaired again. */
+bool recovery_repeats_loss(const struct map_shard *m, const struct shard_recovery *planned);
 /* Returns the record that the shard gets if it continues as `planned`, without its time. */
 struct shard_recovery recovery_record_complete(const struct map_shard *m,
                                                const struct shard_recovery *planned);

@@ -232,8 +232,13 @@ enum store_backup_access store_backup_sections(struct controller *c,
     const Sluice__StoreConfig *m = store_control_config(c);
     const struct store_rounds *x = &c->store->rounds;
     *table = NULL;
-    if (m == NULL || !store_config_backs_up(m)) {
+    if (m == NULL) {
         return STORE_BACKUP_USABLE;
+    }
+    if (!store_config_backs_up(m)) {
+        err_set(err, "the object store has no continuous backup, so a recovery can use only the "
+                     "stored records that a surviving replica knows of");
+        return STORE_BACKUP_OFF;
     }
     if (m->paused) {
         err_set(err, "the object store is paused, so the backup is not used; it may have newer "

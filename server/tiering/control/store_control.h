@@ -29,7 +29,8 @@ bool store_read_lists_points(const struct call *call);
 bool store_status_note(struct controller *c, char note[ERR_MAX]);
 
 enum store_backup_access {
-    STORE_BACKUP_USABLE,  /* also if there is no backup */
+    STORE_BACKUP_USABLE,  /* also if there is no store */
+    STORE_BACKUP_OFF,     /* the store has only extents, which no section lists */
     STORE_BACKUP_PAUSED,  /* it must not be used */
     STORE_BACKUP_UNREAD,  /* this leader does not know the sections yet */
     STORE_BACKUP_FAILING, /* it knows them, but cannot reach the store */
@@ -37,9 +38,8 @@ enum store_backup_access {
 struct backup_table;
 /* Points *table to the newest sections of the backup, for this turn, or to NULL. Unless the backup
  * is usable, `err` explains what the operator of a recovery can do. On the leader. */
-enum store_backup_access store_backup_sections(struct controller *c,
-                                               const struct backup_table **table,
-                                               char err[ERR_MAX]);
+enum store_backup_access
+store_backup_sections(struct controller *c, const struct backup_table **table, char err[ERR_MAX]);
 
 /* Returns false if the cluster is frozen, and the final point would lack the entry's effect. */
 bool store_handover_admits_entry(const struct controller *c, const struct controller_entry *e);

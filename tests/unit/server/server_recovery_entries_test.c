@@ -18,7 +18,7 @@ enum golden_entry { INIT, CREATE, LEVEL, LOSE_2, LOSE_3, RECOVER };
 
 static struct controller_machine *machine;
 static struct cluster_map *map;
-static uint64_t last_index;
+static uint64_t last_index, now_ms = 6000;
 
 /* Applies an entry, and passes the result through a snapshot. */
 static int apply_bytes(const void *data, size_t len)
@@ -53,7 +53,7 @@ static int apply_golden(enum golden_entry entry)
 static int apply_entry(struct controller_entry e)
 {
     struct out_buffer out = {0};
-    e.now_ms = 6000;
+    e.now_ms = now_ms;
     memset(e.stream_id, 1, sizeof e.stream_id);
     controller_entry_encode(&e, &out);
     int code = apply_bytes(out.data, out.len);
@@ -98,14 +98,17 @@ static int recover_shard(uint32_t number, uint32_t node, uint64_t end, uint32_t 
 {
     uint32_t placement[] = {1, 4, 5, 4, 5, 1};
     const struct map_replica *r = cluster_map_replica(shard(number), node);
-    return apply_entry((struct controller_entry){
-        .kind = CONTROLLER_SHARD_RECOVER,
-        .group = shard(number)->group,
-        .shard_generation = shard(number)->generation,
-        .kept_replicas = kept,
-        .recovery = {.node = node, .generation = r != NULL ? r->generation : 0, .end = end},
-        .replicas = 3,
-        .placement = placement});
+    return apply_entry(
+        (struct controller_entry){.kind = CONTROLLER_SHARD_RECOVER,
+                                  .group = shard(number)->group,
+                                  .shard_generation = shard(number)->generation,
+                                  .kept_replicas = kept,
+                                  .recovery = {.node = node,
+                                               .generation = r != NULL ? r->generation : 0,
+                                               .end = end,
+                                               .last_ms = now_ms - 1},
+                                  .replicas = 3,
+                                  .placement = placement});
 }
 
 static void take_step(enum reshard_step step, uint32_t number, uint64_t offset)
@@ -198,6 +201,19 @@ static void a_second_loss_lowers_the_end_and_keeps_the_doubt(void **state)
     assert_true(stream()->n_shards == 2 && shard(1)->base == 40 + JUMP);
 }
 
+static void a_second_recovery_that_loses_nothing_keeps_the_first_report(void **state)
+{
+    (void)state;
+    assert_int_equal(recover_shard(0, 1, 40, 7), 0);
+    const struct shard_recovery first = shard(0)->recovery;
+    now_ms += 1000;
+    assert_int_equal(recover_shard(0, 2, 40, 7), 0);
+    assert_true(shard(0)->recovery.at_ms == first.at_ms && shard(0)->recovery.node == 2);
+    assert_int_equal(shard(0)->recovery.last_ms, first.last_ms);
+    assert_int_equal(recover_shard(0, 1, 39, 7), 0);
+    assert_true(shard(0)->recovery.at_ms == now_ms && shard(0)->recovery.last_ms == now_ms - 1);
+}
+
 static void an_undecided_split_is_undone(void **state)
 {
     (void)state;
@@ -281,6 +297,7 @@ int main(void)
         IN_CLUSTER(a_replica_on_a_lost_node_is_no_source),
         IN_CLUSTER(other_survivors_join_with_or_without_their_logs),
         IN_CLUSTER(a_second_loss_lowers_the_end_and_keeps_the_doubt),
+        IN_CLUSTER(a_second_recovery_that_loses_nothing_keeps_the_first_report),
         IN_CLUSTER(an_undecided_split_is_undone),
         IN_CLUSTER(a_decided_split_goes_forward),
         IN_CLUSTER(a_child_whose_parent_has_ended_is_closed),

@@ -215,6 +215,68 @@ static uint64_t measure_lag(struct world *w)
     return r->groups[0]->records_behind;
 }
 
+/* Returns the offset of a batch of two records, or the negated error. */
+static int64_t write_sequence(struct kafka_client *c, int64_t producer, uint32_t sequence)
+{
+    struct test_batch b = numbered(sequence, 2);
+    b.producer = producer;
+    b.sequence = sequence;
+    const struct kafka_produce_response_partition *r = produce(c, b);
+    return r->error_code != 0 ? -r->error_code : r->base_offset;
+}
+
+RECOVERY_STORY(k5_idempotent_producers_continue_without_duplicates)
+{
+    open_cluster(w);
+    struct kafka_client *c = plan_loss(w, "s");
+    CHECK(write_sequence(c, 1, 0) == 0 && write_sequence(c, 1, 2) == 2);
+    CHECK(write_sequence(c, 2, 0) == 4);
+    take_copy(w);
+    CHECK(write_sequence(c, 2, 2) == 6 && write_sequence(c, 3, 0) == 8);
+    lose_nodes(w);
+    recover_shard(w);
+
+    const int64_t base = 6 + OFFSET_JUMP;
+    CHECK(loss.from_backup || write_sequence(c, 1, 2) == 2); /* a backup has no producers */
+    CHECK(write_sequence(c, 1, 4) == base);
+    CHECK(write_sequence(c, 2, 4) == base + 2); /* its previous batch is lost */
+    CHECK(write_sequence(c, 3, 2) == base + 4); /* all of its batches are lost */
+    CHECK(write_sequence(c, 2, 8) == -KAFKA_E_OUT_OF_ORDER_SEQUENCE_NUMBER);
+}
+
+RECOVERY_STORY(an_open_transaction_in_the_closed_shard_holds_the_stable_offset)
+{
+    struct test_transactor t = txn_open(open_cluster(w), ids[0], true);
+    commit_record(&t, 0);
+    struct kafka_client *c = plan_loss(w, "s");
+    t = txn_open(c, ids[0], true);
+    CHECK(txn_write(&t, 0, numbered(HIDDEN, 1)) == 0);
+    take_copy(w);
+    lose_nodes(w);
+    request_recovery(w, true);
+    run_ms(w, 3000);
+    write_to(c, 0, numbered(1, 1));
+    struct kafka_list_offsets_request *q = KAFKA_NEW(c, list_offsets_request);
+    q->isolation_level = 1;
+    KAFKA_ARRAY(c, q, topics, 1)->name = "s";
+    KAFKA_ARRAY(c, q->topics, partitions, 1)->timestamp = -1;
+    const struct kafka_list_offsets_response *r = KAFKA_CALL(c, 7, q);
+    CHECK(r->topics->partitions->error_code == 0 && r->topics->partitions->offset == 1);
+}
+
+RECOVERY_STORY(records_can_be_deleted_up_to_an_offset_in_the_gap)
+{
+    open_cluster(w);
+    struct kafka_client *c = plan_loss(w, "s");
+    write_to(c, 0, numbered(0, 3));
+    take_copy(w);
+    write_to(c, 0, numbered(HIDDEN, 4));
+    lose_nodes(w);
+    recover_shard(w);
+    CHECK(delete_before(c, 7) == 0 && delete_before(c, 3 + OFFSET_JUMP) == 0);
+    CHECK(fetch_at(c, 0, 2).error == KAFKA_E_OFFSET_OUT_OF_RANGE);
+}
+
 RECOVERY_STORY(a_committed_offset_in_the_gap_continues_in_the_child)
 {
     struct test_transactor t = txn_open(open_cluster(w), ids[0], true);
@@ -394,6 +456,9 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(x15_x16_a_shard_gets_the_decisions_that_it_lost),
+        cmocka_unit_test(k5_idempotent_producers_continue_without_duplicates),
+        cmocka_unit_test(an_open_transaction_in_the_closed_shard_holds_the_stable_offset),
+        cmocka_unit_test(records_can_be_deleted_up_to_an_offset_in_the_gap),
         cmocka_unit_test(a_committed_offset_in_the_gap_continues_in_the_child),
         cmocka_unit_test(a_kinesis_checkpoint_past_the_end_leads_to_the_child),
         cmocka_unit_test(k8_x15_a_group_fences_its_members_and_gets_a_lost_commit),
