@@ -28,16 +28,33 @@ static void query_offsets(struct admin_item *item, enum kafka_offsets_kind kind,
         kafka_offsets_query(item->call->lane, kafka_call_shards(item->call), &request, cb, item);
 }
 
+/* A restore or recovery leaves a gap between two shards. If the target lies in one, the start can
+ * reach only the earlier shard's end. */
+static int64_t get_reachable_start(const struct admin_item *item, int64_t target)
+{
+    const struct map_stream *s = cluster_map_stream_by_id(item->call->lane->map, item->topic.id);
+    const struct map_partition *p = s != NULL ? map_partition(s, item->topic.last_partition) : NULL;
+    for (unsigned i = 0; p != NULL && i + 1 < p->n_shards; i++) {
+        const struct map_shard *shard = p->shards[i], *next = p->shards[i + 1];
+        int64_t end = (int64_t)(shard->base + shard->ended_offset);
+        if (shard->ended && next->has_base && end < target && target <= (int64_t)next->base) {
+            return end;
+        }
+    }
+    return target;
+}
+
 static void on_new_start(const struct kafka_offsets *offsets, void *user)
 {
     struct admin_item *item = user;
     struct record_deletion *deletion = item->state;
     item->query = NULL;
-    if (offsets->code != 0 || offsets->start < deletion->target) {
+    if (offsets->code != 0 || offsets->start < get_reachable_start(item, deletion->target)) {
         admin_item_finish(item, KAFKA_E_REQUEST_TIMED_OUT, NULL);
         return;
     }
-    deletion->result->low_watermark = offsets->start;
+    deletion->result->low_watermark =
+        offsets->start > deletion->target ? offsets->start : deletion->target;
     admin_item_finish(item, 0, NULL);
 }
 
