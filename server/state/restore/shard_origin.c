@@ -50,7 +50,7 @@ void shard_origin_set_delay(struct map_shard *shard, const struct map_stream *s,
                             uint64_t now_ms)
 {
     struct shard_origin *o = &shard->origin;
-    if (e == NULL || o->captured_ms == 0) {
+    if (e == NULL || o->captured_ms <= 1) { /* a salvage writes 1 for a replica without a time */
         return;
     }
     /* A shard that stays open eventually has only records from after its previous restore. */

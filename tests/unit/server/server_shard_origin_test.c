@@ -77,6 +77,15 @@ static void an_open_shard_drops_a_delay_with_the_records_that_had_it(void **stat
     assert_int_equal(shard.origin.expiry_delay_ms, 500);
 }
 
+static void a_salvaged_replica_without_a_time_gets_no_delay(void **state)
+{
+    (void)state;
+    struct map_shard shard = {.origin.captured_ms = 1};
+    shard_origin_set_delay(&shard, &(struct map_stream){.name = "s"}, &(struct shard_origin){0},
+                           &(struct backup_entry){0}, 1500);
+    assert_int_equal(shard.origin.expiry_delay_ms, 0);
+}
+
 static void a_deletion_keeps_its_golden_bytes(void **state)
 {
     (void)state;
@@ -123,6 +132,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(an_origin_keeps_its_golden_bytes),
         cmocka_unit_test(a_snapshot_keeps_its_delay_through_new_settings),
+        cmocka_unit_test(a_salvaged_replica_without_a_time_gets_no_delay),
         cmocka_unit_test(a_deletion_keeps_its_golden_bytes),
         cmocka_unit_test(a_handover_keeps_its_golden_bytes),
         cmocka_unit_test(an_open_shard_drops_a_delay_with_the_records_that_had_it),
