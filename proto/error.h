@@ -56,7 +56,8 @@ extern "C" {
     X(NOT_SUPPORTED, 23, REJECTED, NEVER, "not supported", "upgrade all nodes if one of them is older than the client") \
     X(SHUTTING_DOWN, 24, REJECTED, ELSEWHERE, "the node is stopping", "retry on another node") \
     X(NO_CONTROLLER, 25, REJECTED, SAME, "the controller has no leader", \
-      "check that a majority of the nodes are running and can reach each other") \
+      "check that a majority of the nodes are running and can reach each other; 'sluice cluster " \
+      "check' names the remedy") \
     X(CONFLICT, 26, REJECTED, SAME, "another change is in progress", \
       "retry when that change has finished") \
     X(WRONG_CLUSTER, 27, REJECTED, NEVER, "the peer belongs to another cluster", \

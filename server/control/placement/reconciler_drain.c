@@ -121,6 +121,20 @@ static bool has_replica_down(const struct controller *c, const struct map_shard 
     return false;
 }
 
+enum { KEEP_ADVICE_MAX = 64 };
+
+/* A node that was declared lost cannot be undrained. */
+static const char *advise_keeping(const struct cluster_map *map, uint32_t node,
+                                  char text[KEEP_ADVICE_MAX])
+{
+    const struct map_node *n = cluster_map_node(map, node);
+    if (n != NULL && n->lost) {
+        return "give this one's ID to an empty disk";
+    }
+    snprintf(text, KEEP_ADVICE_MAX, "keep this one ('sluice node undrain %u')", node);
+    return text;
+}
+
 static unsigned examine_drain(const struct controller *c, const struct cluster_map *map,
                               uint32_t node, char err[ERR_MAX])
 {
@@ -146,12 +160,11 @@ static unsigned examine_drain(const struct controller *c, const struct cluster_m
             }
         }
     }
+    char keep[KEEP_ADVICE_MAX];
     err[0] = '\0';
     if (left > 0 && others == 0) {
-        err_set(err,
-                "no other node can hold replicas: add a node or start one, or keep this one "
-                "('sluice node undrain %u')",
-                node);
+        err_set(err, "no other node can hold replicas: add a node or start one, or %s",
+                advise_keeping(map, node, keep));
         return left;
     }
     if (shard == NULL) {
@@ -164,8 +177,9 @@ static unsigned examine_drain(const struct controller *c, const struct cluster_m
     case DRAIN_TOO_FEW_NODES:
         err_set(err,
                 "%s has %u replicas, but only %u other node%s can hold them: add a node "
-                "or start one, keep this one ('sluice node undrain %u'), or %s",
-                stream, shard->stream->replicas, others, others == 1 ? "" : "s", node,
+                "or start one, %s, or %s",
+                stream, shard->stream->replicas, others, others == 1 ? "" : "s",
+                advise_keeping(map, node, keep),
                 replicas_lowering_advice(c, map, shard->stream, others, advice));
         break;
     case DRAIN_TARGET_DOWN:
