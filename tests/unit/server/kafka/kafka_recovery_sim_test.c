@@ -273,6 +273,7 @@ RECOVERY_STORY(records_can_be_deleted_up_to_an_offset_in_the_gap)
     write_to(c, 0, numbered(HIDDEN, 4));
     lose_nodes(w);
     recover_shard(w);
+    write_to(c, 0, numbered(3, 1));
     CHECK(delete_before(c, 7) == 0 && delete_before(c, 3 + OFFSET_JUMP) == 0);
     CHECK(fetch_at(c, 0, 2).error == KAFKA_E_OFFSET_OUT_OF_RANGE);
 }
