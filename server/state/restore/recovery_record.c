@@ -106,9 +106,9 @@ struct shard_recovery recovery_record_complete(const struct map_shard *m,
         r.last_ms = earlier->last_ms;
     }
     r.first = min_u64(max_u64(r.first, earlier->first), r.end);
-    /* Only a compactor trims these, for a generation that may be lost. It repeats that (K14). */
+    /* A compactor may have trimmed these for a generation that is lost too (K14). */
     if (internal_stream_is(m->stream->name, INTERNAL_COMPACTED_COPY) ||
-        m->stream->settings.cleanup == CLEANUP_COMPACT) {
+        m->stream->settings.cleanup != CLEANUP_DELETE) {
         r.first = 0;
     }
     r.complete = recovery_precedes_opening(m) ||

@@ -22,7 +22,8 @@ static void recover_nodes(struct world *w, unsigned survivor, uint32_t ids[2])
 
 /* The survivor has a generation with the old keys, and the new keys in the stream's log. The lost
  * nodes have compacted those too, and the controller knows both of their trims. */
-static struct kafka_client *lose_last_pass(struct world *w, Sluice__TopicSettings__Cleanup cleanup)
+static struct kafka_client *lose_last_pass(struct world *w, Sluice__TopicSettings__Cleanup cleanup,
+                                           bool has_trim)
 {
     struct kafka_client *c = open_topic(w, CLUSTER_NODES);
     configure(dial(w, 0), cleanup, EAGER);
@@ -30,19 +31,25 @@ static struct kafka_client *lose_last_pass(struct world *w, Sluice__TopicSetting
     write_keys(c, 0, 0, OLD_KEYS, VALUE_BYTES);
     await_records(c, 0, OLD_KEYS);
     const struct map_replica *replicas = current_stream(w)->shards->replicas;
+    const uint64_t group = current_stream(w)->shards->group;
     unsigned at = replicas[0].node == node_of(await_compactor(w)) + 1;
     unsigned survivor = replicas[at].node - 1;
     uint32_t lost[2] = {replicas[1 - at].node, replicas[2].node};
     write_keys(c, 0, OLD_KEYS, NEW_KEYS, VALUE_BYTES);
     run_ms(w, 300);
     CHECK(await_compactor(w)->manifest.partitions->end == 2 * OLD_KEYS);
-    node_down(w, survivor, SIM_CRASH_KILL);
+    cut_off(w, survivor, true);
     run_ms(w, 20000);
     CHECK(await_compactor(w)->manifest.partitions->end == 2 * OLD_KEYS + NEW_KEYS);
     node_down(w, lost[0] - 1, SIM_CRASH_POWER);
     node_down(w, lost[1] - 1, SIM_CRASH_POWER);
-    node_up(w, survivor);
+    cut_off(w, survivor, false);
     run_ms(w, 5000);
+    if (has_trim) { /* the stream and its copy are separate groups, so one can be further ahead */
+        const struct shard_entry trim = {.kind = SHARD_ENTRY_TRIM, .trim = 2 * OLD_KEYS + NEW_KEYS};
+        shard_state_entry(&shard_find(w->nodes[survivor].node->shared.lanes[0], group)->state,
+                          &trim);
+    }
     recover_nodes(w, survivor, lost);
     return kafka_dial(w, survivor);
 }
@@ -63,14 +70,18 @@ static void check_keys(struct world *w, struct kafka_client *c, int64_t records)
 
 STORY(k14_a_lost_pass_trims_no_surviving_record)
 {
-    check_keys(w, lose_last_pass(w, CLEANUP(COMPACT)), OLD_KEYS + NEW_KEYS);
+    check_keys(w, lose_last_pass(w, CLEANUP(COMPACT), false), OLD_KEYS + NEW_KEYS);
     CHECK(await_compactor(w)->manifest.partitions->records == OLD_KEYS + NEW_KEYS);
 }
 
-/* With this policy the trim may be a user's, so it applies to the stream. */
+STORY(k14_nor_does_it_in_a_stream_that_also_deletes)
+{
+    check_keys(w, lose_last_pass(w, CLEANUP(COMPACT_DELETE), false), OLD_KEYS + NEW_KEYS);
+}
+
 STORY(k14_the_surviving_generation_does_not_expire)
 {
-    struct kafka_client *c = lose_last_pass(w, CLEANUP(COMPACT_DELETE));
+    struct kafka_client *c = lose_last_pass(w, CLEANUP(COMPACT_DELETE), true);
     model->n -= NEW_KEYS;
     memset(&model->table[OLD_KEYS], 0, NEW_KEYS * sizeof *model->table);
     check_keys(w, c, OLD_KEYS);
@@ -80,6 +91,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(k14_a_lost_pass_trims_no_surviving_record),
+        cmocka_unit_test(k14_nor_does_it_in_a_stream_that_also_deletes),
         cmocka_unit_test(k14_the_surviving_generation_does_not_expire),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
