@@ -1,5 +1,5 @@
 # sluice-sim: the real node code, clients and faults in one process, from one seed.
-file(GLOB SIM_SOURCES CONFIGURE_DEPENDS *.c operator/*.c)
+file(GLOB SIM_SOURCES CONFIGURE_DEPENDS *.c disaster/*.c operator/*.c)
 add_executable(sluice-sim ${SIM_SOURCES} ${CMAKE_SOURCE_DIR}/jepsen/key_life.c)
 target_link_libraries(sluice-sim PRIVATE sluice_judge sluice_server sluice_client sluice_env_sim
     PkgConfig::RAFT PkgConfig::JANSSON PkgConfig::ZSTD)

@@ -111,6 +111,10 @@ static const struct world_profile profiles[] = {
      .nodes = WORLD_NODES_MAX, .shards = 1, .seconds = 90, .operations = 5, .tick_ms = 200,
      .tick_spread_ms = 1200, .restart_ms = 2500, .snapshot_bytes = 4 << 10,
      .trailing_bytes = 1 << 10, .balance_ms = 2000, .operated = true, .transactions = true},
+    {.name = "disaster", .share = 60,
+     .text = "several of five to nine nodes are lost for good, and an operator recovers the shards",
+     .nodes = WORLD_NODES_MAX, .shards = 2, .seconds = 60, .controller_nodes = 5,
+     .balance_ms = 2000, .disaster = true},
 };
 
 const struct world_profile *profile_find(const char *name)

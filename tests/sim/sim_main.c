@@ -7,6 +7,7 @@
 #include "tests/sim/world.h"
 
 #include "proto/base.h"
+#include "tests/sim/disaster/disaster.h"
 #include "tests/sim/memory.h"
 #include "tests/sim/points.h"
 
@@ -51,7 +52,8 @@ struct campaign {
 
 /* told: of the first that failed, again at the end, where nobody overlooks it: their events are long. */
 struct totals { char told[TOLD_MAX][512]; uint64_t allocations; uint32_t deaths[POINTS_CELLS]; uint64_t seeds, failed, simulated_ns, events, acked, unknown, faults, crashes, reshards, pushed;
-                uint64_t released, released_read, seeds_deferring, seeds_gathering; };
+                uint64_t released, released_read, seeds_deferring, seeds_gathering;
+                uint64_t disaster[DISASTER_COUNTS]; };
 
 static double seconds_now(void)
 {
@@ -124,6 +126,9 @@ static void count(struct totals *t, const struct world_result *r)
     t->pushed += r->pushed;
     t->released += r->released;
     t->released_read += r->released_read;
+    for (unsigned i = 0; i < DISASTER_COUNTS; i++) {
+        t->disaster[i] += r->disaster[i];
+    }
     t->seeds_deferring += r->deferred > 0;
     t->seeds_gathering += r->cached_reads > 0;
     t->allocations = max_u64(t->allocations, r->allocations);
@@ -450,6 +455,10 @@ int main(int argc, char **argv)
             printf("FAIL: these seeds did not test the object store\n");
             t.failed++;
         }
+    }
+    if (o.profile->disaster && !disaster_print_summary(t.disaster, t.seeds) && !expect_harm) {
+        printf("FAIL: these seeds missed a kind of recovery\n");
+        t.failed++;
     }
     if (t.allocations > 0 && t.failed == 0) {
         printf("a node made up to %llu allocations: seeds up to %llu let each of them fail on each node\n", (unsigned long long)t.allocations, (unsigned long long)t.allocations * 3);

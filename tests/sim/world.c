@@ -5,6 +5,7 @@
 #include "server/control/controller_impl.h"
 #include "server/lane/lane.h"
 #include "server/node/node_impl.h"
+#include "tests/sim/disaster/disaster.h"
 #include "tests/sim/keys.h"
 #include "tests/sim/loads.h"
 #include "tests/sim/nonces.h"
@@ -346,6 +347,10 @@ void run_seed(const struct world_options *o, struct world_result *r)
         n->host = sim_host_add(w->sim, name);
     }
     addresses_begin(w);
+    if (o->profile->disaster) {
+        disaster_run(w);
+        goto out;
+    }
     if (o->profile->memory) {
         starve_begin(w);
     }

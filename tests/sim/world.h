@@ -71,6 +71,7 @@ struct world_profile {
     bool operated;                        /* an operator changes the cluster (operator/) */
     bool transactions;                    /* with `operated`: Kafka transactions run meanwhile */
     unsigned reserve_mib;                 /* with `operated`: disk-reserve; 0: the usual one */
+    bool disaster;                        /* several nodes are lost for good (disaster/) */
 };
 const struct world_profile *profile_find(const char *name); /* NULL: unknown */
 const struct world_profile *profile_at(size_t i);       /* NULL: there are no more */
@@ -89,6 +90,13 @@ struct world_options {
     bool fixed_faults;         /* all of `faults` on, no drawing */
 };
 
+/* What the profile `disaster` counts. The sources are in the order of RecoveredShard.Source. */
+enum disaster_count {
+    DISASTER_LOST_NODES, DISASTER_FROM_REPLICA, DISASTER_FROM_BACKUP, DISASTER_FROM_NOTHING,
+    DISASTER_REFUSALS, DISASTER_RETURNS, DISASTER_LOST_WRITES, DISASTER_HIDDEN_WRITES,
+    DISASTER_DISPLACED, DISASTER_COUNTS
+};
+
 struct world_result {
     uint64_t seed, trace_hash, events, simulated_ns;
     uint64_t acked, unknown, failed, read, faults, leader_changes, crashes;
@@ -97,6 +105,7 @@ struct world_result {
     uint64_t deferred, cached_reads;  /* surge.h */
     uint64_t allocations;      /* of the node of which one failed, in its turns (starve.c) */
     uint64_t passages, deaths; /* of the world's place, and there (points.c) */
+    uint64_t disaster[DISASTER_COUNTS];
     unsigned by_kind[32];
     char message[512];         /* first anomaly or what went wrong; empty: all well */
 };
