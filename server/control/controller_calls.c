@@ -304,8 +304,9 @@ static void on_forward(void *arg, int code, uint8_t kind, const void *message, s
     bool again = code == SLUICE_E_NOT_LEADER || code == SLUICE_E_NO_CONNECTION || code == SLUICE_E_TIMEOUT || code == SLUICE_E_UNKNOWN_OUTCOME
                  || code == SLUICE_E_NOT_READY || code == SLUICE_E_BUSY || code == SLUICE_E_SHUTTING_DOWN || code == SLUICE_E_NO_CONTROLLER
                  || (code == SLUICE_E_CONFLICT && call_conflicts(call));
-    /* The object store may take longer than this node waits. */
-    again = again && !(code == SLUICE_E_BUSY && awaits_store);
+    /* The object store and a recovery may take longer than this node or its client waits. */
+    bool is_slow = awaits_store || call->kind == FRAME_CLUSTER_RECOVER;
+    again = again && !(code == SLUICE_E_BUSY && is_slow);
     if (call->read && (again || code == SLUICE_E_PROTOCOL)) {
         answer_read(call);
     } else if (again) {
