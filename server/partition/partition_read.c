@@ -88,8 +88,11 @@ static bool is_in_restore_gap(const struct partition_read *read, uint64_t start)
         gap = base - RESTORE_OFFSET_JUMP *
                          min_u64(numbers / RESTORE_SHARD_JUMP, base / RESTORE_OFFSET_JUMP);
     }
-    /* Recoveries, and earlier restores, with no record after them have added whole jumps. */
-    return read->offset >= gap || (gap - read->offset) % RECOVERY_OFFSET_JUMP == 0;
+    /* Recoveries, and earlier restores, with no record after them have added whole jumps. Only a
+     * restore shows in the shard numbers. */
+    uint64_t distance = gap - read->offset;
+    return read->offset >= gap || (distance % RECOVERY_OFFSET_JUMP == 0 &&
+                                   (gap < base || distance % RESTORE_OFFSET_JUMP != 0));
 }
 
 /* A start that is a multiple of a restore's jump has no deleted records before it. Groups read such
