@@ -363,7 +363,7 @@ static void bad_requests_get_errors(struct world *w)
     Sluice__Empty e = SLUICE__EMPTY__INIT;
     CHECK(alive(w, c));
     uint64_t id = send_message(c, FRAME_REPORT, &e, NULL, 0);
-    uint64_t id2 = send_message(c, 200, &e, NULL, 0);
+    uint64_t id2 = send_message(c, 250, &e, NULL, 0);
     run(w, 0.5);
     CHECK(error_code(answer_to(c, id)) == SLUICE_E_REFUSED);
     CHECK(error_code(answer_to(c, id2)) == SLUICE_E_REFUSED || error_code(answer_to(c, id2)) == SLUICE_E_NOT_SUPPORTED);

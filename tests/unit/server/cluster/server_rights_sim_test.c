@@ -206,6 +206,7 @@ STORY(whatever_he_sends)
         {FRAME_CONSUMER_REMOVE, &leave}, {FRAME_CONSUMER_LIST, &consumers}, {FRAME_RESOURCE_CHANGE, &tags}, {FRAME_RESOURCE_GET, &resource}, {FRAME_ACCOUNT, &account},
         {FRAME_KEY_CHANGE, &key}, {FRAME_KEY_LIST, &keys}, {FRAME_ACCESS_CHANGE, &access}, {FRAME_ACCESS_LIST, &users},
         {FRAME_CLUSTER_CHECK, &(Sluice__ClusterCheck)SLUICE__CLUSTER_CHECK__INIT},
+        {FRAME_CLUSTER_RECOVER, &(Sluice__ClusterRecover)SLUICE__CLUSTER_RECOVER__INIT},
         {FRAME_QUOTA_CHANGE, &quota}, {FRAME_QUOTA_LIST, &quotas},
         {FRAME_CONFIG_LIST, &empty}, {FRAME_CONFIG_CHANGE, &config}, {FRAME_DIAGNOSTICS, &empty},
         {FRAME_IAM_READ, &roles}, {FRAME_IAM_CHANGE, &role},
