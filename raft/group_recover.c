@@ -22,6 +22,14 @@ uint64_t group_missed_term_start(const struct group *g)
     return 0;
 }
 
+/* After a pause, replies that have waited in the sockets look like fresh contact. */
+bool group_may_be_deposed(const struct group *g)
+{
+    bool self;
+    return group_contact_age_ms(g) > 0 ||
+           (group_voters(g, &self) > 1 && links_was_paused(g->gs->links, 3u * g->heartbeat_ms));
+}
+
 static bool is_running(const struct group *g)
 {
     return g->state == GROUP_RUNNING && g->started;

@@ -38,6 +38,10 @@ struct group_takeover {
     } commands[GROUP_TAKEOVER_COMMANDS_MAX]; /* they precede all that any later leader proposes */
     unsigned n_commands;
 };
+/* Returns true if this leader has been out of contact for so long that it may have a successor. It
+ * is no lease (R11): a successor can be elected sooner if connections are reset. */
+bool group_may_be_deposed(const struct group *g);
+
 /* Returns true once the log has the takeover of that term. */
 bool group_has_taken_over(const struct group *g, uint64_t term);
 /* Makes this replica the only voter. Repeat it until group_has_taken_over(), also after a restart,

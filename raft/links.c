@@ -385,6 +385,13 @@ void links_send_alive(struct links_peer *p)
     links_post(l, p->node, &m);
 }
 
+bool links_was_paused(const struct links *l, uint64_t within_ms)
+{
+    uint64_t now = env_now_ns(l->o.env);
+    return now - l->tick_ns > (uint64_t)(l->o.liveness_ms + l->o.silence_ms) * 1000000u ||
+           (l->resumed_ns != 0 && now - l->resumed_ns < within_ms * 1000000u);
+}
+
 static void on_timer(struct env_timer *t)
 {
     struct links *l = container_of(t, struct links, timer);

@@ -86,6 +86,8 @@ bool links_where(const struct links *l, uint32_t node, struct address *out);
 /* Where it was last reached, now or in an earlier life of this node. False: nowhere. */
 bool links_reached(const struct links *l, uint32_t node, struct address *out);
 void links_remove_peer(struct links *l, uint32_t node);
+/* Returns true if this lane did not run for longer than its peers wait, until `within_ms` ago. */
+bool links_was_paused(const struct links *l, uint64_t within_ms);
 bool links_has_peer(const struct links *l, uint32_t node);
 bool links_peer_up(const struct links *l, uint32_t node);
 /* The peer has opened a connection to us since the start, and was not refused. */

@@ -6,6 +6,7 @@
  * in this term (F18). */
 #include "server/shard/shard_transactions.h"
 
+#include "raft/group_recover.h"
 #include "server/lane/intake.h"
 #include "server/shard/shard_freeze.h"
 #include "server/shard/shard_walks.h"
@@ -325,10 +326,13 @@ bool shard_transactions_admit(struct shard *s, struct request *r)
 {
     const struct batch_header *h = &r->u.put.header;
     const struct transaction_key *current = find_current(s, h->producer_id);
-    if (current != NULL && current->epoch == h->producer_epoch) {
+    if (current == NULL || current->epoch != h->producer_epoch) {
+        start_join(s, r);
+    } else if (group_may_be_deposed(s->group)) { /* the batch may be of a later transaction (X18) */
+        request_error(r, SLUICE_E_NOT_READY, "the leader is out of contact", 0, RETRY_AFTER_MS);
+    } else {
         return true;
     }
-    start_join(s, r);
     return false;
 }
 
