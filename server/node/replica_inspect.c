@@ -38,6 +38,7 @@ static void describe_log(struct shard *s, const struct map_shard *m, const Sluic
     out->kept_term = kept.term;
     out->kept_index = kept.index;
     out->opened = state.opened;
+    out->closed = state.closed;
     out->next_offset = state.next;
     out->log_time_ms = state.time_ms;
     out->confirmed_offset = s->state.next;

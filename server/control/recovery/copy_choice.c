@@ -110,7 +110,8 @@ static void choose_replica(const struct shard_evidence *e, const struct backup_e
     if (source->kept_term == e->reported.term) {
         r->confirmed = max_u64(r->confirmed, e->reported.next);
     }
-    r->confirmed = min_u64(r->confirmed, r->end);
+    bool has_known_end = source->closed && e->shard->ended && r->end == e->shard->ended_offset;
+    r->confirmed = has_known_end ? r->end : min_u64(r->confirmed, r->end);
     r->term = max_u64(e->reported.term, e->shard->recovery.term);
     for (unsigned i = 0; i < e->shard->n_replicas; i++) {
         r->term = max_u64(r->term, e->copies[i] != NULL ? e->copies[i]->current_term : 0);

@@ -111,7 +111,7 @@ struct shard_recovery recovery_record_complete(const struct map_shard *m,
         m->stream->settings.cleanup != CLEANUP_DELETE) {
         r.first = 0;
     }
-    r.complete = recovery_precedes_opening(m) ||
-                 (m->ended && r.end == r.known_end && (earlier->number == 0 || earlier->complete));
+    r.complete = recovery_precedes_opening(m) || (m->ended && r.confirmed == r.known_end &&
+                                                  (earlier->number == 0 || earlier->complete));
     return r;
 }

@@ -9,6 +9,7 @@
 #include "proto/base.h"
 #include "proto/error.h"
 #include "server/shard/shard_state.h"
+#include "server/state/restore/recovery_record.h"
 #include "tests/unit/golden.h"
 #include "tests/unit/server/server_machine_fixture.h"
 
@@ -106,6 +107,7 @@ static int recover_shard(uint32_t number, uint32_t node, uint64_t end, uint32_t 
                                   .recovery = {.node = node,
                                                .generation = r != NULL ? r->generation : 0,
                                                .end = end,
+                                               .confirmed = end,
                                                .last_ms = now_ms - 1},
                                   .replicas = 3,
                                   .placement = placement});
@@ -214,6 +216,18 @@ static void a_second_recovery_that_loses_nothing_keeps_the_first_report(void **s
     assert_true(shard(0)->recovery.at_ms == now_ms && shard(0)->recovery.last_ms == now_ms - 1);
 }
 
+static void a_closed_shard_with_unconfirmed_records_is_not_complete(void **state)
+{
+    (void)state;
+    const struct map_stream s = {.name = "s"};
+    const struct map_shard m = {
+        .stream = (struct map_stream *)&s, .ended = true, .ended_offset = 9};
+    struct shard_recovery plan = {.end = 9, .confirmed = 8};
+    assert_false(recovery_record_complete(&m, &plan).complete);
+    plan.confirmed = 9;
+    assert_true(recovery_record_complete(&m, &plan).complete);
+}
+
 static void an_undecided_split_is_undone(void **state)
 {
     (void)state;
@@ -298,6 +312,7 @@ int main(void)
         IN_CLUSTER(other_survivors_join_with_or_without_their_logs),
         IN_CLUSTER(a_second_loss_lowers_the_end_and_keeps_the_doubt),
         IN_CLUSTER(a_second_recovery_that_loses_nothing_keeps_the_first_report),
+        cmocka_unit_test(a_closed_shard_with_unconfirmed_records_is_not_complete),
         IN_CLUSTER(an_undecided_split_is_undone),
         IN_CLUSTER(a_decided_split_goes_forward),
         IN_CLUSTER(a_child_whose_parent_has_ended_is_closed),
