@@ -15,6 +15,7 @@ network=own
 corrected=(
     '^setting (shard|push)-bytes-per-s NUMBER \(default: [12]000000\)$' # AWS's MB are MiB
     '^setting in-flight SIZE \(default: 1048576\)$' # this limit throttled individual shards
+    '^setting controller-nodes NUMBER \(default: 3\)$' # large clusters get five voters
     '^FAILED: nothing was put: ' # the message names the stream
 )
 if [[ $release == 3964c01* ]]; then # the third release has these differences, too
