@@ -193,6 +193,9 @@
       "Maximum bytes per second that a lane sends to replicas that are catching up. The limit " \
       "applies only while the lane is also accepting new records. The minimum is 1 MiB; 0 means " \
       "unlimited.") \
+    X(SIZE, copy_rate, "copy-rate", 0, 0, 1099511627776, CLUSTER, \
+      "Maximum bytes per second that a node sends to replicas that are catching up, from all its " \
+      "lanes together. The minimum is 1 MiB; 0 means unlimited.") \
     X(SIZE, replica_lag, "replica-lag", 67108864, 0, 1099511627776, NODE, \
       "Maximum lag of a live replica, in bytes, before puts to its shard wait for it " \
       "(backpressure). With 0, puts never wait.") \
