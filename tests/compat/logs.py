@@ -77,6 +77,18 @@ def groups() -> None:
     check("others are refused by name", "StartQuery" in str(attempt("StartQuery")))
 
 
+def new_groups() -> None:
+    """A group works as soon as another client can find it."""
+    with ThreadPoolExecutor(1) as pool:
+        for group in (f"new-{n}" for n in range(10)):
+            creation = pool.submit(logs, "CreateLogGroup", group)
+            while not logs("DescribeLogGroups", logGroupNamePattern=group)["logGroups"]:
+                assert not creation.done() or creation.result() == {}
+            equal("a listed group can be read", messages(group), [])
+            creation.result()
+            logs("DeleteLogGroup", group)
+
+
 def events() -> None:
     create("e", "a", "b", "c")
     small = [f'a{n} \0\u00e9"\n' for n in range(3000)]
@@ -166,4 +178,4 @@ def size_limit() -> None:
         equal("the newest remain", read_stream("small", "s", forward), texts[5:])
 
 
-run("logs", groups, events, bad_events, stream_permissions, encryption, size_limit)
+run("logs", groups, new_groups, events, bad_events, stream_permissions, encryption, size_limit)

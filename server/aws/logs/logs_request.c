@@ -13,6 +13,7 @@
 #define UNAVAILABLE "ServiceUnavailableException"
 
 enum { STRUCTURES_MAX = 50000 }; /* each takes far more memory than its bytes in the request */
+enum { PAUSE_MS = 20, PAUSES_MAX = 150 }; /* of a request for a group that is being created */
 
 /* ---- responses ---- */
 
@@ -24,6 +25,7 @@ static void end_request(struct call *c)
         return;
     }
     q->input = NULL;
+    env_timer_close(&q->pause);
     if (q->cleanup != NULL) {
         q->cleanup(q);
     }
@@ -227,12 +229,42 @@ static bool authorize_request(struct logs_request *q)
     return code == 0;
 }
 
+static void begin_request(struct logs_request *q);
+
+static bool is_being_created(const struct cluster_map *map, const struct map_stream *group)
+{
+    const struct map_stream *index = map_log_group_part(map, group, INTERNAL_LOG_INDEX);
+    return group->status == STREAM_CREATING || index == NULL || index->status == STREAM_CREATING;
+}
+
+static void on_pause_ended(struct env_timer *t)
+{
+    env_timer_close(t);
+    begin_request(container_of(t, struct logs_request, pause));
+}
+
+/* Others can find a group before its creator has the reply, and must then be able to use it.
+ * Returns true if the request will begin again. */
+static bool awaits_creation(struct logs_request *q)
+{
+    const struct cluster_map *map = q->call->k->lane->map;
+    const struct map_stream *group = map_log_group(map, q->call->account, q->group);
+    if (group == NULL || q->operation->subject < LOGS_ON_GROUP || !is_being_created(map, group) ||
+        q->pauses == PAUSES_MAX ||
+        env_timer_init(q->call->k->env, &q->pause, on_pause_ended) != 0) {
+        return false;
+    }
+    q->pauses++;
+    env_timer_start_ms(&q->pause, PAUSE_MS);
+    return true;
+}
+
 /* Runs the operation. `current` is true if the lane's map is known to be up to date. */
 static void run_request(struct logs_request *q, bool current)
 {
     const struct cluster_map *map = q->call->k->lane->map;
     const struct map_stream *group = map_log_group(map, q->call->account, q->group);
-    if (!authorize_request(q)) {
+    if (awaits_creation(q) || !authorize_request(q)) {
         return;
     }
     if (group != NULL) {

@@ -40,6 +40,8 @@ struct logs_request {
     uint8_t events_id[16];
     uint64_t created_ms; /* of the group */
     uint32_t retention_days;
+    struct env_timer pause; /* while the group is being created */
+    unsigned pauses;
     json_t *output; /* the response, initially an empty object */
     logs_callback then;
     void *state;                             /* the operation's; it is freed at the end */
