@@ -29,6 +29,12 @@ static unsigned get_own_states(const struct links *l)
     return l->o.clocks != NULL ? __atomic_load_n(&l->o.clocks->own_states, __ATOMIC_RELAXED) : 0;
 }
 
+unsigned links_peer_lanes(const struct links *l, uint32_t node)
+{
+    const struct links_peer *p = links_peer_find(l, node);
+    return p != NULL ? p->lanes : 0;
+}
+
 bool links_node_is(const struct links *l, uint32_t node, enum link_state state)
 {
     if (node == l->o.node_id || l->o.clocks == NULL) {

@@ -25,6 +25,9 @@ bool links_get_timing(const struct links *l, uint32_t node, struct link_timing *
 /* Returns true if the link's delay is at least LINK_CONGESTED_MS. */
 bool links_is_congested(const struct links *l, uint32_t node);
 
+/* Returns the number of lanes among which the peer spreads new replicas, or 0 if it is unknown. */
+unsigned links_peer_lanes(const struct links *l, uint32_t node);
+
 /* Makes all lanes advertise this set of LINK_STATES. May be called on any lane. */
 void links_set_states(struct links_clocks *shared, unsigned states);
 /* Returns true if the node, which may be this one, advertises the state. */

@@ -2,6 +2,7 @@
 #include "server/control/controller_links.h"
 
 #include "raft/links_paths.h"
+#include "raft/links_timing.h"
 #include "server/control/controller_impl.h"
 
 enum { NOTE_PAIRS_MAX = 8, REROUTE_MS = 7000 };
@@ -9,6 +10,12 @@ enum { NOTE_PAIRS_MAX = 8, REROUTE_MS = 7000 };
 bool controller_nodes_linked(const struct controller *c, uint32_t a, uint32_t b)
 {
     return !links_pair_failed(groups_links(c->o.groups), a, b);
+}
+
+unsigned controller_node_lanes(const struct controller *c, uint32_t node)
+{
+    unsigned lanes = links_peer_lanes(groups_links(c->o.groups), node);
+    return lanes > 0 && lanes <= LANES_MAX ? lanes : c->o.node->n_serving;
 }
 
 uint64_t controller_dead_after_ms(const struct controller *c, uint32_t node)

@@ -40,6 +40,7 @@ enum {
 struct planner_node {
     uint32_t id;
     uint8_t zone;  /* below NODES_MAX; a node without a zone has a number of its own */
+    uint8_t lanes; /* at most LANES_MAX; 0 counts as 1 */
     bool member;   /* it has joined, and is neither draining nor removed; it may be down */
     bool draining; /* its replicas must move */
     bool up;
@@ -185,9 +186,9 @@ const char *planner_cause_text(enum planner_cause cause);
 /* ---- single choices ---- */
 
 /* Places `n` new shards of one stream. `out` receives `replicas` node ids for each, the preferred
- * leader first. Equal nodes take turns, starting at `rotation`. Nodes that are down are used only
- * if too few are up. Returns false if there are fewer members than `replicas`. */
-bool planner_place(struct planner_cluster *p, unsigned n, unsigned replicas, uint32_t rotation,
+ * leader first. The shards' groups will be consecutive. Nodes that are down are used only if too
+ * few are up. Returns false if there are fewer members than `replicas`. */
+bool planner_place(struct planner_cluster *p, unsigned n, unsigned replicas, uint64_t first_group,
                    uint32_t *out);
 /* Chooses the node for one more replica of the shard. Returns PLANNER_NONE and sets *cause if there
  * is none. planner_repair() makes this choice for every shard with fewer replicas than `wanted`. */
@@ -199,7 +200,7 @@ unsigned planner_choose_addition(struct planner_cluster *p, const struct planner
  * replica is being replaced, and while a healthy shard has only nodes that its anchor has too. */
 unsigned planner_choose_drop(struct planner_cluster *p, const struct planner_shard *s);
 /* Chooses the leader among `candidates`. Returns PLANNER_NONE if the set is empty. */
-unsigned planner_choose_leader(struct planner_cluster *p, uint64_t candidates, uint32_t rotation);
+unsigned planner_choose_leader(struct planner_cluster *p, uint64_t candidates, uint64_t group);
 
 /* ---- repair, draining and zone spread ---- */
 

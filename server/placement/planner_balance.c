@@ -4,10 +4,9 @@
  * A leader's move by load reduces the sum of the squared loads. A move by count does not increase
  * that sum, and reduces the sum of the squared counts. A replica's move reduces the imbalance of
  * planner_cost.c, and never crowds a zone. No sequence of moves can therefore cycle. */
-#include <string.h>
-
 #include "proto/base.h"
 #include "server/placement/planner_impl.h"
+#include "server/placement/planner_lanes.h"
 
 /* Searches and sweeps in one plan. The next plan continues where they end. */
 enum { SWEEPS_MAX = 8, SWEPT_SHARDS_MAX = 100000 };
@@ -47,12 +46,19 @@ static uint64_t weigh_leader_move(const struct planner_cluster *p, const struct 
     return fewer && gap >= load ? source->leaders - target->leaders : 0;
 }
 
-/* Returns the benefit of the best move of one shard's leader, or 0 if there is none. */
-static uint64_t weigh_leader(const struct planner_cluster *p, uint32_t shard,
-                             enum planner_reason reason, uint64_t minimum_gain,
-                             struct planner_move *out)
+struct leader_search {
+    enum planner_reason reason;
+    uint64_t minimum_gain;
+    struct lane_counts lanes; /* of the current stream */
+};
+
+/* Returns the benefit of the best move of one shard's leader, or 0 if there is none. It must be
+ * called for all shards in order. */
+static uint64_t weigh_leader(const struct planner_cluster *p, struct leader_search *x,
+                             uint32_t shard, struct planner_move *out)
 {
     const struct planner_shard *s = &p->shards[shard];
+    lane_counts_follow_leaders(&x->lanes, p, shard);
     if (s->leader == PLANNER_NONE || s->leader_stays || s->pinned || !p->nodes[s->leader].leads) {
         return 0;
     }
@@ -60,14 +66,16 @@ static uint64_t weigh_leader(const struct planner_cluster *p, uint32_t shard,
     for (unsigned k = 0; k < s->n_replicas; k++) {
         unsigned to = s->replicas[k].node;
         bool eligible = s->replicas[k].role == PLANNER_VOTING && p->nodes[to].leads;
-        uint64_t benefit = eligible ? weigh_leader_move(p, s, to, reason, minimum_gain) : 0;
+        uint64_t benefit = eligible ? weigh_leader_move(p, s, to, x->reason, x->minimum_gain) : 0;
+        const struct planner_move move = {.shard = shard,
+                                          .from = s->leader,
+                                          .to = (uint8_t)to,
+                                          .instead = PLANNER_NONE,
+                                          .reason = x->reason};
+        benefit <<= benefit > 0 ? 2 - lane_counts_skew(&x->lanes, p, &move) : 0;
         if (benefit > best) {
             best = benefit;
-            *out = (struct planner_move){.shard = shard,
-                                         .from = s->leader,
-                                         .to = (uint8_t)to,
-                                         .instead = PLANNER_NONE,
-                                         .reason = reason};
+            *out = move;
         }
     }
     return best;
@@ -76,11 +84,11 @@ static uint64_t weigh_leader(const struct planner_cluster *p, uint32_t shard,
 static uint64_t find_leader_move(const struct planner_cluster *p, enum planner_reason reason,
                                  struct planner_move *out)
 {
-    uint64_t minimum_gain = minimum_leader_gain(p);
+    struct leader_search x = {.reason = reason, .minimum_gain = minimum_leader_gain(p)};
     uint64_t best = 0;
     for (uint32_t i = 0; i < p->n_shards; i++) {
         struct planner_move move;
-        uint64_t benefit = weigh_leader(p, i, reason, minimum_gain, &move);
+        uint64_t benefit = weigh_leader(p, &x, i, &move);
         if (benefit > best) {
             best = benefit;
             *out = move;
@@ -118,16 +126,18 @@ static bool start_leader_move(struct planner_cluster *p, struct planner_plan *pl
 void planner_balance_leaders(struct planner_cluster *p, struct planner_plan *plan)
 {
     unsigned moved[NODES_MAX] = {0};
-    uint64_t minimum_gain = minimum_leader_gain(p);
+    struct leader_search x = {.minimum_gain = minimum_leader_gain(p)};
     for (unsigned sweeps = count_sweeps(p); sweeps > 0; sweeps--) {
         struct planner_move best, move;
         uint64_t top = search_leaders(p, &best);
         if (top == 0 || !start_leader_move(p, plan, &best, moved)) {
             return;
         }
+        x.reason = best.reason;
         for (uint32_t i = 0; i < p->n_shards; i++) {
-            if (weigh_leader(p, i, best.reason, minimum_gain, &move) >= top - top / 10) {
-                start_leader_move(p, plan, &move, moved);
+            if (weigh_leader(p, &x, i, &move) >= top - top / 10 &&
+                start_leader_move(p, plan, &move, moved)) {
+                lane_counts_move(&x.lanes, p, &move);
             }
         }
     }
@@ -136,7 +146,7 @@ void planner_balance_leaders(struct planner_cluster *p, struct planner_plan *pla
 /* ---- replicas ---- */
 
 /* Moves whose gains are within this factor count as equal. The one that spreads its stream better
- * wins, and then the one that leaves the leader in place. */
+ * over the lanes wins, then over the nodes, and then the one that leaves the leader in place. */
 static const double SIMILAR = 0.9;
 
 struct replica_search {
@@ -151,9 +161,11 @@ struct replica_search {
      * spares each replica the comparison with all old nodes. */
     uint64_t favorites;
     struct planner_level ideal_of_others;
-    int of_stream[NODES_MAX]; /* each node's replicas of the current stream */
-    double top_gain;          /* 0 until a move is found */
-    double gain;              /* of `move` */
+    struct lane_counts stream;  /* the replicas of the current stream */
+    struct lane_counts leaders; /* and its leaders, which follow their replicas */
+    double top_gain;            /* 0 until a move is found */
+    double gain;                /* of `move` */
+    unsigned skew;              /* see lane_counts_skew() */
     int preference;
     struct planner_move move;
 };
@@ -184,22 +196,6 @@ static void find_ideal_targets(struct replica_search *x)
     }
 }
 
-/* Counts the replicas of a stream if `first` is its first shard. */
-static void count_stream(struct replica_search *x, uint32_t first)
-{
-    const struct planner_cluster *p = x->p;
-    if (first > 0 && p->shards[first - 1].stream == p->shards[first].stream) {
-        return;
-    }
-    memset(x->of_stream, 0, sizeof x->of_stream);
-    for (uint32_t i = first; i < p->n_shards && p->shards[i].stream == p->shards[first].stream;
-         i++) {
-        FOR_EACH_NODE(node, planner_get_layout(&p->shards[i]).staying) {
-            x->of_stream[node] += p->shards[i].anchor == NULL;
-        }
-    }
-}
-
 static bool is_competitive(const struct replica_search *x, double gain)
 {
     return gain > 0 && gain >= x->top_gain * SIMILAR;
@@ -208,7 +204,9 @@ static bool is_competitive(const struct replica_search *x, double gain)
 static void keep_if_better(struct replica_search *x, struct planner_move move, double gain)
 {
     const struct planner_shard *s = &x->p->shards[move.shard];
-    int preference = 2 * (x->of_stream[move.from] - x->of_stream[move.to]);
+    unsigned skew = lane_counts_skew(&x->stream, x->p, &move);
+    skew += s->leader == move.from ? lane_counts_skew(&x->leaders, x->p, &move) : 0;
+    int preference = 2 * (x->stream.of_node[move.from] - x->stream.of_node[move.to]);
     preference += s->leader != move.from;
     if (gain > x->top_gain / SIMILAR) {
         x->favorites = 0;
@@ -218,9 +216,12 @@ static void keep_if_better(struct replica_search *x, struct planner_move move, d
         x->ideal_of_others = find_ideal_target(x, x->sets.takers & ~x->favorites);
     }
     x->top_gain = gain > x->top_gain ? gain : x->top_gain;
-    if (!is_competitive(x, x->gain) || preference > x->preference ||
-        (preference == x->preference && gain > x->gain)) {
+    bool is_better = skew != x->skew               ? skew < x->skew
+                     : preference != x->preference ? preference > x->preference
+                                                   : gain > x->gain;
+    if (!is_competitive(x, x->gain) || is_better) {
         x->move = move;
+        x->skew = skew;
         x->gain = gain;
         x->preference = preference;
     }
@@ -262,10 +263,13 @@ static void consider_source(struct replica_search *x, uint32_t shard, uint64_t h
     }
 }
 
+/* It must be called for all shards in order. */
 static void consider_shard(struct replica_search *x, uint32_t shard)
 {
     const struct planner_shard *s = &x->p->shards[shard];
     const struct planner_layout layout = planner_get_layout(s);
+    lane_counts_follow_replicas(&x->stream, x->p, shard);
+    lane_counts_follow_leaders(&x->leaders, x->p, shard);
     if (s->anchor != NULL || !planner_is_movable(s, &layout, &x->sets)) {
         return;
     }
@@ -285,7 +289,6 @@ static bool search_replicas(const struct planner_cluster *p, struct replica_sear
     }
     find_ideal_targets(x);
     for (uint32_t i = 0; i < p->n_shards; i++) {
-        count_stream(x, i);
         consider_shard(x, i);
     }
     return x->top_gain > 0;
@@ -316,8 +319,10 @@ static void start_copy(struct planner_cluster *p, struct planner_plan *plan,
     planner_count_replica(p, s, move->to);
     p->totals[move->to].incoming += s->bytes;
     p->totals[move->to].attached += s->attached;
-    x->of_stream[move->from]--;
-    x->of_stream[move->to]++;
+    lane_counts_move(&x->stream, p, move);
+    if (s->leader == move->from) {
+        lane_counts_move(&x->leaders, p, move);
+    }
     x->levels[move->from] = planner_get_level(p, &x->scale, move->from);
     x->levels[move->to] = planner_get_level(p, &x->scale, move->to);
     if (plan->budget.receiving_mib[move->to] >= PLANNER_BALANCE_BUDGET_MIB) {
@@ -335,14 +340,13 @@ void planner_balance_replicas(struct planner_cluster *p, struct planner_plan *pl
         const size_t before = plan->n_moves;
         const double top_gain = x.top_gain;
         const int preference = x.preference - (x.preference > 0 ? x.preference / 4 : 0);
-        const unsigned target = x.move.to;
+        const unsigned target = x.move.to, skew = x.skew;
         start_copy(p, plan, &x);
         for (uint32_t i = 0; i < p->n_shards && (x.favorites & x.sets.takers) != 0; i++) {
-            count_stream(&x, i);
             x.top_gain = top_gain;
             x.gain = 0;
             consider_shard(&x, i);
-            if (x.gain > 0 && x.preference >= preference) {
+            if (x.gain > 0 && x.skew <= skew && x.preference >= preference) {
                 start_copy(p, plan, &x);
             }
         }

@@ -2,6 +2,7 @@
 #include "proto/base.h"
 #include "proto/util/hash_bytes.h"
 #include "server/placement/planner_impl.h"
+#include "server/placement/planner_lanes.h"
 
 /* How well a node suits a new replica. The fields are compared in order, and lower is better. */
 struct node_rank {
@@ -72,7 +73,7 @@ static bool separates_unit(const struct planner_cluster *p, const struct planner
 unsigned planner_find_target(const struct planner_cluster *p, const struct planner_search *search)
 {
     struct best_node best = {.node = PLANNER_NONE};
-    uint64_t before = nodes_before_turn(p, search->shard->group);
+    uint64_t before = nodes_before_turn(p, planner_turn(p, search->shard->group, p->n_nodes));
     uint64_t parts[] = {search->candidates & ~before, search->candidates & before};
     for (size_t i = 0; i < ARRAY_LEN(parts); i++) {
         FOR_EACH_NODE(node, parts[i]) {
@@ -88,8 +89,9 @@ unsigned planner_find_target(const struct planner_cluster *p, const struct plann
 /* ---- leaders ---- */
 
 static unsigned choose_leader_in(struct planner_cluster *p, const uint8_t *nodes, unsigned n,
-                                 uint32_t rotation)
+                                 uint64_t group)
 {
+    const uint64_t rotation = planner_turn(p, group, n);
     unsigned best = PLANNER_NONE;
     uint64_t best_rank = UINT64_MAX;
     for (unsigned k = 0; k < n; k++) {
@@ -108,14 +110,14 @@ static unsigned choose_leader_in(struct planner_cluster *p, const uint8_t *nodes
     return best;
 }
 
-unsigned planner_choose_leader(struct planner_cluster *p, uint64_t candidates, uint32_t rotation)
+unsigned planner_choose_leader(struct planner_cluster *p, uint64_t candidates, uint64_t group)
 {
     uint8_t nodes[NODES_MAX];
     unsigned n = 0;
     FOR_EACH_NODE(node, candidates) {
         nodes[n++] = (uint8_t)node;
     }
-    return choose_leader_in(p, nodes, n, rotation);
+    return choose_leader_in(p, nodes, n, group);
 }
 
 /* ---- new shards ---- */
@@ -148,8 +150,9 @@ static void shuffle_nodes(uint8_t *order, unsigned n, uint32_t seed)
 }
 
 static void place_shard(struct planner_cluster *p, struct planner_search search,
-                        struct node_rank ranks[NODES_MAX], uint32_t rotation, uint32_t *out)
+                        struct node_rank ranks[NODES_MAX], uint64_t group, uint32_t *out)
 {
+    const uint32_t rotation = planner_turn(p, group, p->n_nodes);
     unsigned replicas = search.shard->wanted;
     uint8_t chosen[REPLICAS_MAX];
     uint8_t order[NODES_MAX] = {0}; /* in which nodes win a tie */
@@ -169,21 +172,21 @@ static void place_shard(struct planner_cluster *p, struct planner_search search,
         }
         sluice_assert(best.node != PLANNER_NONE);
         chosen[k] = (uint8_t)best.node;
-        out[k] = p->nodes[best.node].id;
+        out[k] = best.node;
         search.others |= planner_bit(best.node);
         ranks[best.node].of_stream++;
         planner_count_replica(p, search.shard, best.node);
     }
-    unsigned leader = choose_leader_in(p, chosen, replicas, rotation);
+    unsigned leader = choose_leader_in(p, chosen, replicas, group);
     for (unsigned k = 1; k < replicas; k++) {
         if (chosen[k] == leader) {
             out[k] = out[0];
-            out[0] = p->nodes[leader].id;
+            out[0] = leader;
         }
     }
 }
 
-bool planner_place(struct planner_cluster *p, unsigned n, unsigned replicas, uint32_t rotation,
+bool planner_place(struct planner_cluster *p, unsigned n, unsigned replicas, uint64_t first_group,
                    uint32_t *out)
 {
     sluice_assert(replicas <= REPLICAS_MAX);
@@ -199,7 +202,11 @@ bool planner_place(struct planner_cluster *p, unsigned n, unsigned replicas, uin
         ranks[i] = rank_for_new_shards(p, i);
     }
     for (unsigned i = 0; i < n; i++) {
-        place_shard(p, search, ranks, rotation + i, &out[(size_t)i * replicas]);
+        place_shard(p, search, ranks, first_group + i, &out[(size_t)i * replicas]);
+    }
+    planner_spread_over_lanes(p, n, replicas, first_group, out);
+    for (size_t i = 0; i < (size_t)n * replicas; i++) {
+        out[i] = p->nodes[out[i]].id;
     }
     return true;
 }

@@ -62,6 +62,7 @@ static struct planner_node describe_node(const struct controller *c, const struc
     bool given_up = node_unstable_ms(c, a) > replace_ms;
     uint64_t unfit_ms = a != NULL && a->unfit_since_ms != 0 ? now - a->unfit_since_ms : 0;
     struct planner_node out = {.id = n->id,
+                               .lanes = (uint8_t)controller_node_lanes(c, n->id),
                                .member = n->state == NODE_ALIVE || n->state == NODE_DEAD,
                                .draining = n->state == NODE_DRAINING,
                                .up = node_up(c, n->id) && !given_up};
@@ -309,7 +310,7 @@ void placement_end_pass(struct controller *c)
 
 /* ---- new shards ---- */
 
-static bool place_entry(struct planner_cluster *p, uint32_t replicas, uint64_t rotation,
+static bool place_entry(struct planner_cluster *p, uint32_t replicas, uint64_t first_group,
                         struct controller_entry *e)
 {
     e->replicas = (uint32_t)min_u64(replicas, planner_count_members(p));
@@ -317,7 +318,7 @@ static bool place_entry(struct planner_cluster *p, uint32_t replicas, uint64_t r
         return false;
     }
     e->placement = xcalloc((size_t)e->shards * e->replicas, sizeof *e->placement);
-    return planner_place(p, e->shards, e->replicas, (uint32_t)rotation, e->placement);
+    return planner_place(p, e->shards, e->replicas, first_group, e->placement);
 }
 
 /* Requests that arrive together see the same map, and would all choose the same nodes. Each

@@ -240,7 +240,7 @@ const struct map_replica *shard_choose_successor(const struct controller *c, str
             able |= node_set(planner, r->node);
         }
     }
-    unsigned to = planner_choose_leader(planner, able, (uint32_t)s->group);
+    unsigned to = planner_choose_leader(planner, able, s->group);
     return to != PLANNER_NONE ? cluster_map_replica(s, planner->nodes[to].id) : NULL;
 }
 
@@ -260,7 +260,7 @@ static void replace_preferred_leader(struct controller *c, const struct map_shar
     for (unsigned i = 0; i < s->n_replicas; i++) {
         able |= may_lead(c, &s->replicas[i]) ? node_set(planner, s->replicas[i].node) : 0;
     }
-    unsigned to = planner_choose_leader(planner, able, (uint32_t)s->group);
+    unsigned to = planner_choose_leader(planner, able, s->group);
     if (to != PLANNER_NONE) {
         struct controller_entry e = {
             .kind = CONTROLLER_PREFERRED, .group = s->group, .replica_node = planner->nodes[to].id};

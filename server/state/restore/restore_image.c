@@ -242,7 +242,7 @@ static void place_shards(struct controller_machine *m, struct map_stream *s,
     s->replicas = (uint32_t)min_u64(min_u64(s->replicas, STREAM_REPLICAS_MAX),
                                     planner_count_members(plan->planner));
     uint32_t *placement = xcalloc((size_t)s->n_shards * s->replicas + 1, sizeof *placement);
-    planner_place(plan->planner, s->n_shards, s->replicas, (uint32_t)m->next_group, placement);
+    planner_place(plan->planner, s->n_shards, s->replicas, m->next_group, placement);
     for (unsigned i = 0; i < s->n_shards; i++) {
         struct map_shard *shard = &s->shards[i];
         const uint32_t *nodes = &placement[(size_t)i * s->replicas];
