@@ -252,7 +252,7 @@ static void on_applied(struct raft_apply *req, int status, void *result)
     (void)result;
     struct proposal *p = container_of(req, struct proposal, apply);
     p->group->in_flight -= p->len;
-    p->group->gs->defer.in_flight--;
+    p->group->gs->flushes.node->in_flight--;
     group_complete(p->group, &p->completion, status == 0 ? 0 : SLUICE_E_UNKNOWN_OUTCOME);
 }
 
@@ -336,7 +336,7 @@ int group_propose(struct group *g, struct group_propose *p, void *data, uint32_t
         p->impl = NULL;
     } else {
         g->in_flight += len;
-        g->gs->defer.in_flight++;
+        g->gs->flushes.node->in_flight++;
         p->index = own->apply.index;
         p->term = g->raft.current_term;
         g->gs->stats.proposals++;

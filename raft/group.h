@@ -22,6 +22,7 @@
 #include "storage/env.h"
 #include "storage/journal/journal.h"
 
+struct flush_budget;
 struct groups;
 struct group;
 
@@ -39,6 +40,7 @@ struct groups_options {
     struct journal *journal;        /* groups_open() becomes its owner for needs/moved */
     uint8_t cluster_id[16];
     struct links_clocks *clocks;   /* see struct links_options */
+    struct flush_budget *flushes;  /* shared by the node's lanes, and outlives them */
     uint32_t node_id, lane, lanes;
     uint64_t incarnation, life, prior_end, born; /* as in links.h */
     const char *address;                         /* likewise */
@@ -70,6 +72,8 @@ void groups_use_heap(void);
 /* Closes every group, then the links; done once all callbacks ran. */
 void groups_close(struct groups *gs, void (*done)(void *arg), void *arg);
 struct links *groups_links(struct groups *gs);
+/* Returns the longest time for which a proposal with `may_wait` would now wait. */
+unsigned groups_pace_ms(const struct groups *gs);
 /* What the links remember of peers (rule F27) is kept as notes of the lane's journal: the groups write them, and this gives back what a recovery found. own: it was found in
  * this lane's journal, not in another one's of the node. */
 void groups_take_note(struct groups *gs, const struct recovered_note *note, bool own);

@@ -26,12 +26,22 @@ bool groups_defer_is_active(const struct groups *gs)
 void groups_defer_note_proposal(struct groups *gs)
 {
     struct groups_defer *d = &gs->defer;
+    struct flush_budget *node = gs->flushes.node;
     if (window_age_ns(gs) >= WINDOW_NS) {
-        d->active = d->overlaps >= OVERLAPS_MIN && window_age_ns(gs) < 2 * (uint64_t)WINDOW_NS;
-        d->overlaps = 0;
+        uint64_t overlaps = node->overlaps;
+        d->active =
+            overlaps - d->overlaps >= OVERLAPS_MIN && window_age_ns(gs) < 2 * (uint64_t)WINDOW_NS;
+        d->overlaps = overlaps;
         d->window_ns = env_now_ns(gs->o.env);
     }
-    d->overlaps += d->in_flight > 0;
+    if (node->in_flight > 0) {
+        node->overlaps++;
+    }
+}
+
+unsigned groups_pace_ms(const struct groups *gs)
+{
+    return flush_share_pace_ms(&gs->flushes);
 }
 
 static struct links_peer *link_of(const struct group *g, const struct peer *p)

@@ -10,11 +10,10 @@ struct group;
 struct groups;
 struct peer;
 
-/* Whether a lane's proposals overlap often enough for deferring to save anything. */
+/* Whether the node's proposals overlap often enough for deferring to save anything. */
 struct groups_defer {
-    uint64_t in_flight; /* proposals of all groups */
-    uint64_t window_ns; /* when the current window began */
-    unsigned overlaps;  /* proposals in that window that were made while another was in flight */
+    uint64_t window_ns; /* when the lane's current window began */
+    uint64_t overlaps;  /* flush_budget.overlaps at that time */
     bool active;        /* the previous window had enough of them */
 };
 
@@ -27,7 +26,7 @@ struct peer_defer {
 
 /* Call it before each proposal. */
 void groups_defer_note_proposal(struct groups *gs);
-/* Returns true if the lane's proposals overlap often. */
+/* Returns true if the node's proposals overlap often. */
 bool groups_defer_is_active(const struct groups *gs);
 /* Returns true if the entries from `first` to `last` are to be sent with LINK_DEFERRED. */
 bool group_defer_entries(struct group *g, struct peer *p, uint64_t first, uint64_t last);

@@ -11,6 +11,7 @@
 #include "proto/base.h"
 #include "proto/error.h"
 #include "raft/group.h"
+#include "raft/flush_budget.h"
 #include "raft/group_defer.h"
 #include "raft/group_flow.h"
 #include "raft/group_stall.h"
@@ -328,6 +329,7 @@ struct groups {
     struct env_timer timer, elect_timer, commit_timer;
     uint64_t commit_due_ms;        /* of commit_timer; 0: it is not running */
     struct groups_defer defer;
+    struct flush_share flushes;
     uint64_t elect_next_ms, collect_ms;
     bool elect_armed;
     uint64_t *electing;            /* ids of the groups that wait for elect_timer */

@@ -170,7 +170,8 @@ static int io_append(struct raft_io *io, struct raft_io_append *req, const struc
         }
         a->unread = unread;
         a->deferred = op->deferred;
-        a->paced = g->pacing;
+        flush_share_note_entry(&g->gs->flushes, group_now(g));
+        a->pace_ms = g->pacing ? (uint8_t)groups_pace_ms(g->gs) : 0;
         a->crc_known = take_crc(g, &e->buf, &a->crc);
         if (i + 1 == n) {
             a->done = append_written;

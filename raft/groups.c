@@ -498,6 +498,8 @@ int groups_open(struct groups **out, const struct groups_options *o)
     struct groups *gs = xcalloc(1, sizeof *gs);
     TAILQ_INIT(&gs->answers_due);
     gs->o = *o;
+    sluice_assert(o->lane < FLUSH_BUDGET_LANES);
+    gs->flushes = (struct flush_share){.node = o->flushes, .lane = o->lane};
     gs->o.heartbeat_ms = o->heartbeat_ms != 0 ? o->heartbeat_ms : 300;
     gs->o.election_ms = o->election_ms != 0 ? o->election_ms : 3000;
     gs->o.in_flight_bytes = o->in_flight_bytes != 0 ? o->in_flight_bytes : 1 << 20;

@@ -4,7 +4,7 @@
 #include "proto/base.h"
 
 enum {
-    RARE_MS = 40, /* after such a gap, a wait costs at most a twentieth of the client's time */
+    RARE_FACTOR = 20, /* after a gap of so many waits, one more costs the client little */
     WINDOW_MS = 250,
     OVERLAPS_MIN = 4,
     WAITED_MAX = 120, /* windows after which the reference is measured again */
@@ -42,13 +42,14 @@ static void end_window(struct put_source *s, uint64_t elapsed_ms)
     s->bytes = s->overlaps = 0;
 }
 
-bool put_source_note(struct put_source *s, uint64_t now_ms, uint64_t bytes, bool overlaps)
+bool put_source_note(struct put_source *s, uint64_t now_ms, uint64_t bytes, bool overlaps,
+                     unsigned wait_ms)
 {
     if (now_ms - s->window_ms >= WINDOW_MS) {
         end_window(s, now_ms - s->window_ms);
         s->window_ms = now_ms;
     }
-    bool is_rare = s->put_ms != 0 && now_ms - s->put_ms >= RARE_MS;
+    bool is_rare = s->put_ms != 0 && now_ms - s->put_ms >= (uint64_t)RARE_FACTOR * wait_ms;
     s->put_ms = now_ms;
     s->bytes += bytes;
     s->overlaps += overlaps;

@@ -18,7 +18,8 @@ struct put_source {
 };
 
 /* Counts a request with puts. `overlaps` means that an earlier one has no reply yet. Returns true
- * if its puts may wait. */
-bool put_source_note(struct put_source *s, uint64_t now_ms, uint64_t bytes, bool overlaps);
+ * if its puts may wait, which would take up to `wait_ms`. */
+bool put_source_note(struct put_source *s, uint64_t now_ms, uint64_t bytes, bool overlaps,
+                     unsigned wait_ms);
 
 #endif

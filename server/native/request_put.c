@@ -37,7 +37,8 @@ void request_put(struct request *r, const struct frame *f)
     struct connection *c = r->conn;
     if (c != NULL && !c->front && !c->jobs) { /* those carry the puts of many clients */
         r->u.put.propose.may_wait = put_source_note(&c->put_source, env_now_ms(c->lane->env),
-                                                    r->payload_len, c->bytes_open > r->payload_len);
+                                                    r->payload_len, c->bytes_open > r->payload_len,
+                                                    groups_pace_ms(c->lane->groups));
     }
     request_to_shard(r, shard_put);
 }

@@ -239,7 +239,7 @@ static void open_storage(struct lane *l)
         .prior_end = l->recovered->prior_end, .born = n->formed.join_incarnation, .address = n->address, .heartbeat_ms = (unsigned)s->heartbeat_ms, .election_ms = (unsigned)s->election_ms,
         .in_flight_bytes = (uint32_t)s->in_flight, .snapshot_bytes = s->snapshot_bytes,
         .trailing_bytes = s->trailing_bytes, .lag_bytes = s->replica_lag, .seed_bytes_per_s = s->seed_rate, .memory_max = lane_log_limit(l), .silence_ms = (unsigned)s->silence_ms, .test_disable = s->test_disable_raft,
-        .window_bytes = lane_memory(l, MEMORY_LINKS),
+        .window_bytes = lane_memory(l, MEMORY_LINKS), .flushes = &n->flushes,
         .recovered = l->recovered, .arg = l, .stray = stray, .peer_changed = peer_changed,
         .refused = refused, .secure = secure, .conflict = conflict,
         .reached = l->number == 0 ? node_peers_share : NULL

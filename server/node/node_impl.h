@@ -3,6 +3,7 @@
 #define SLUICE_NODE_IMPL_H
 
 #include "proto/util/err.h"
+#include "raft/flush_budget.h"
 #include "server/access/access.h"
 #include "server/audit/audit.h"
 #include "server/console/console.h"
@@ -68,6 +69,7 @@ struct node {
     struct id_table replicas;   /* group -> struct replica_status (node_replicas.h) */
     unsigned not_caught_up[LANES_MAX]; /* replicas that have not caught up since the start, or join anew and do not vote yet; without later ones */
     struct links_clocks clocks;
+    struct flush_budget flushes;
     struct node_clock clock;
     struct node_health health;
     struct stall_board stalls;         /* any lane; see shared.stalls */

@@ -67,7 +67,7 @@ struct journal_append {
     uint32_t crc;
     bool unread;                  /* nobody is to read it on this node soon: it need not stay in the page cache */
     bool deferred;                /* it may wait a few milliseconds for another record's flush */
-    bool paced;                   /* it may wait until the previous flush is 2 ms old */
+    uint8_t pace_ms;              /* it may wait until the previous flush is this old */
     journal_append_done done;     /* in the order of appends; never inside journal_append(); may be NULL */
     struct place place;           /* out, valid at once */
     uint64_t jseq;                /* out */

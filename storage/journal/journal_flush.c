@@ -7,7 +7,9 @@
 
 enum { UNITS_KEPT = 4, META_SMALL = 32 << 10, META_KEPT = 1 << 20 };
 /* Limits for a block of deferred and paced records. */
-enum { DEFER_NS = 8000000, PACE_NS = 2000000, DEFER_BYTES = 128 << 10 };
+enum { DEFER_NS = 8000000, DEFER_BYTES = 128 << 10 };
+/* A block of this size waits for a short pace only, since its writers may be limited by their windows. */
+enum { SHORT_PACE_MS = 2, SHORT_PACE_BYTES = 12 << 10 };
 
 /* ---- units ---- */
 
@@ -487,9 +489,10 @@ void journal_flush_deferred(struct env_timer *t)
 void journal_flush_for(struct journal *j, struct unit *u, const struct journal_append *a)
 {
     uint64_t now_ns = env_now_ns(j->env);
+    uint64_t pace_ms = u->body >= SHORT_PACE_BYTES ? min_u64(a->pace_ms, SHORT_PACE_MS) : a->pace_ms;
     uint64_t until_ns = u->body >= DEFER_BYTES ? 0
                         : a->deferred          ? now_ns + DEFER_NS
-                        : a->paced             ? j->flush_began_ns + PACE_NS
+                        : pace_ms > 0          ? j->flush_began_ns + pace_ms * 1000000
                                                : 0;
     bool changes = u->n == 1 ? until_ns > now_ns : u->deferred && until_ns < j->defer_until_ns;
     if (changes && !j->closed) {

@@ -266,8 +266,9 @@ void kafka_handle_produce(struct kafka_call *call)
     struct kafka_produce *p = kafka_call_alloc(call, sizeof *p);
     *p = (struct kafka_produce){
         .call = call, .arrived_ms = env_now_ms(call->lane->env), .pending = 1};
-    p->may_wait = put_source_note(&q->source, p->arrived_ms, count_bytes(call->request),
-                                  call->connection->n_running > 1);
+    p->may_wait =
+        put_source_note(&q->source, p->arrived_ms, count_bytes(call->request),
+                        call->connection->n_running > 1, groups_pace_ms(call->lane->groups));
     call->state = p;
     STAILQ_INSERT_TAIL(&q->requests, p, queue);
     kafka_dismiss_if_handed_over(call);

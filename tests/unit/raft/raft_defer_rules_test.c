@@ -16,6 +16,7 @@ static const uint64_t MS = 1000000;
 /* A leader's state. Member i is on node i + 1, and acknowledges entries after i ms. */
 static struct defer_leader {
     struct env env;
+    struct flush_budget node;
     struct groups lane;
     struct links links;
     struct links_peer link[MEMBERS_MAX], *other_links[MEMBERS_MAX];
@@ -32,6 +33,7 @@ static void reset_leader(unsigned members)
     l.env.now_ns = 10000 * MS;
     l.lane.o.env = &l.env;
     l.lane.links = &l.links;
+    l.lane.flushes.node = &l.node;
     l.lane.defer = (struct groups_defer){.active = true, .window_ns = l.env.now_ns - MS};
     l.links.peers = l.other_links;
     for (unsigned i = 0; i < members; i++) {
@@ -143,10 +145,19 @@ static void propose_in_window(unsigned overlapping, unsigned lone, uint64_t age_
 {
     l.lane.defer = (struct groups_defer){.window_ns = l.env.now_ns};
     for (unsigned i = 0; i < overlapping + lone; i++) {
-        l.lane.defer.in_flight = i < overlapping;
+        l.node.in_flight = i < overlapping;
         groups_defer_note_proposal(&l.lane);
     }
     l.env.now_ns += age_ns;
+    groups_defer_note_proposal(&l.lane);
+    l.env.now_ns++;
+}
+
+/* This lane makes only the proposal that ends its window. */
+static void overlap_on_other_lanes(unsigned overlaps)
+{
+    l.node.overlaps += overlaps;
+    l.env.now_ns += 200 * MS;
     groups_defer_note_proposal(&l.lane);
     l.env.now_ns++;
 }
@@ -159,6 +170,9 @@ static void test_only_a_recently_busy_lane_defers(void **state)
     EXPECT_DEFERRED(false, propose_in_window(20, 0, 200 * MS - 1));
     EXPECT_DEFERRED(true, propose_in_window(20, 0, 400 * MS - 1));
     EXPECT_DEFERRED(false, propose_in_window(20, 0, 400 * MS));
+    EXPECT_DEFERRED(true, overlap_on_other_lanes(20));
+    EXPECT_DEFERRED(false, overlap_on_other_lanes(19));
+    EXPECT_DEFERRED(false, (overlap_on_other_lanes(20), overlap_on_other_lanes(19)));
     EXPECT_DEFERRED(false, l.lane.defer.window_ns = l.env.now_ns); /* all are measured */
     EXPECT_DEFERRED(true, l.lane.defer.window_ns = l.env.now_ns - 400 * MS + 1);
     EXPECT_DEFERRED(false, l.lane.defer.window_ns = l.env.now_ns - 400 * MS);

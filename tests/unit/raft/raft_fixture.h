@@ -23,6 +23,7 @@
 #include "proto/crc32c.h"
 #include "proto/error.h"
 #include "proto/frame.h"
+#include "raft/flush_budget.h"
 #include "raft/group_impl.h"
 #include "raft/group.h"
 #include "sluice.pb-c.h"
@@ -66,6 +67,7 @@ struct node {
     struct journal *journal;
     struct recovered *rec;
     struct groups *gs;
+    struct flush_budget flushes;
     struct env_listener listener;
     struct machine *machines[GROUPS_MAX];
     bool closed, dead;
@@ -355,6 +357,8 @@ static inline void node_main(struct env *env, void *arg)
                                 .test_disable = w->disable, .in_flight_bytes = w->in_flight, .snapshot_bytes = w->snapshot_bytes,
                                 .trailing_bytes = w->trailing_bytes, .heartbeat_ms = w->heartbeat_ms, .election_ms = w->election_ms,
                                 .memory_max = w->memory_max, .refused = node_refused, .recovered = n->rec};
+    memset(&n->flushes, 0, sizeof n->flushes);
+    go.flushes = &n->flushes;
     CHECK(groups_open(&n->gs, &go) == 0);
     for (uint64_t g = 1; g <= w->n_groups; g++) {
         const struct recovered_group *rec = NULL;

@@ -25,7 +25,7 @@ static uint64_t send_puts(uint64_t seconds, uint64_t gap_ms, uint64_t waiting_ga
 {
     uint64_t waited_ms = 0;
     for (uint64_t end_ms = now_ms + seconds * 1000; now_ms < end_ms;) {
-        bool waits = put_source_note(&source, now_ms, 500, overlaps);
+        bool waits = put_source_note(&source, now_ms, 500, overlaps, 2);
         waited_ms += waits ? waiting_gap_ms : 0;
         now_ms += waits ? waiting_gap_ms : gap_ms;
     }
@@ -42,9 +42,11 @@ static void test_a_client_that_awaits_each_reply_never_waits(void **state)
 static void test_rare_puts_wait_from_the_second_on(void **state)
 {
     (void)state;
-    assert_false(put_source_note(&source, now_ms, 500, false));
-    assert_true(put_source_note(&source, now_ms + 40, 500, false));
-    assert_false(put_source_note(&source, now_ms + 41, 500, false));
+    assert_false(put_source_note(&source, now_ms, 500, false, 2));
+    assert_true(put_source_note(&source, now_ms + 40, 500, false, 2));
+    assert_false(put_source_note(&source, now_ms + 41, 500, false, 2));
+    assert_false(put_source_note(&source, now_ms + 200, 500, false, 8));
+    assert_true(put_source_note(&source, now_ms + 360, 500, false, 8));
 }
 
 static void test_a_steady_sender_waits_until_it_awaits_its_replies(void **state)
