@@ -6,7 +6,9 @@ import os
 import sys
 import threading
 import time
+import traceback
 from collections.abc import Callable
+from types import TracebackType
 from typing import NoReturn, TypeVar
 
 T = TypeVar("T")
@@ -53,6 +55,17 @@ def _fail_at_exit() -> None:
     if failures:
         sys.stdout.flush()
         os._exit(1)
+
+
+def _report_exception(kind: type[BaseException], e: BaseException, at: TracebackType | None) -> None:
+    """Adds a line that the summary of tests/run includes."""
+    sys.__excepthook__(kind, e, at)
+    frames = reversed(traceback.extract_tb(at))
+    places = " < ".join(f"{os.path.basename(f.filename)}:{f.lineno}" for f in frames)
+    print(f"FAIL: {e!r:.300}; at {places}", flush=True)
+
+
+sys.excepthook = _report_exception
 
 
 def until(seconds: float, condition: Callable[[], T], pause_s: float | None = None) -> T:
