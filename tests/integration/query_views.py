@@ -196,10 +196,14 @@ def compacted_lookups_are_reported_at_every_start():
         restart("e2", "oldest")
         check_reason("e2", "compaction has removed versions")
         restart("e1", "latest")
-        check("a later start ends it", until(30, lambda: describe("e1")["reason"] == "", 1))
+        await_version("e1")
+        check_reason("e1", "discarded an unknown number")  # every new start reports that
         sluice("sql", "CREATE MATERIALIZED VIEW e_rows AS SELECT id FROM latest(e_names)")
         sluice("sql", text.format("e3", "e_rows"))
         check_select("FROM e3", [(15,)])
+        reason = describe("e1")["reason"]
+        check("a later start ends it", "discarded" in reason and "compaction" not in reason, reason)
+        check_reason("e2", "compaction has removed versions")
 
 
 def replayed_letters_count_once():
