@@ -58,6 +58,7 @@ int journal_open(struct journal **out, const struct journal_options *o, struct r
     int e = index_open(j);
     e = e == 0 ? pool_open(j) : e;
     e = e == 0 ? space_open(j) : e;
+    e = e == 0 ? reclaim_open(j) : e;
     e = e == 0 ? env_timer_init(j->env, &j->spare_timer, spare_again) : e;
     e = e == 0 ? env_timer_init(j->env, &j->defer_timer, journal_flush_deferred) : e;
     e = e == 0 ? witness_init(j) : e;
@@ -129,6 +130,7 @@ void journal_stop(struct journal *j)
     index_close(j);
     pool_close(j);
     space_close(j);
+    reclaim_close(j);
     env_timer_close(&j->spare_timer);
     env_timer_close(&j->defer_timer);
     witness_close(j);

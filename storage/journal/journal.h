@@ -87,6 +87,9 @@ struct journal_options {
                                    * follows the traffic; never before the first append is served */
     uint32_t flush_max;           /* bytes in one flush block (default 4 MiB); more waits for the next */
     uint64_t reserve;             /* bytes of disk kept for state records and for entries that free room: `journal_space` is false below it */
+    unsigned lanes;               /* journals that share the disk; 0 means 1 */
+    /* Optional: the free space that those journals have set aside for copies in progress. */
+    _Atomic uint64_t *claimed_bytes;
     bool reserve_at_open;         /* begin the reserve file at once, not with the first tick */
     uint64_t cache_bytes;         /* read cache (storage/journal/cache.h): bound in bytes */
     uint64_t index_bytes;         /* limit on the run cache and the directories in memory; 0: none */
@@ -114,6 +117,8 @@ enum journal_rule {
 };
 /* For test_disable: segments always wait to be carried, so that holes are punched in them. */
 enum { JOURNAL_TEST_URGENT_CARRY = 256 };
+/* For test_disable: space is reclaimed at once, however empty the disk is. */
+enum { JOURNAL_TEST_RECLAIM_DELAY = 512 };
 
 /* What recovery found for a group; owned by the journal until journal_recovered_free(). Places in it hold until the first journal_collect(): from
  * then on records may be carried, which only `moved` tells. */
@@ -287,6 +292,7 @@ struct journal_stats {
     uint64_t pool_bytes, pool_want; /* in the pool; how much should be ready */
     uint64_t pool_written;    /* bytes pre-written to warm the pool */
     uint64_t segment_bytes;   /* disk space of the segments in use */
+    uint64_t reclaimable_bytes; /* the part of it that is freed once the disk fills */
     uint64_t packed_segments, pack_failures;
     uint64_t index_written_bytes;
     uint64_t index_loads;     /* runs read into the run cache */

@@ -12,18 +12,25 @@
  * One segment is carried at a time, JOURNAL_CARRY_PER_CALL bytes per journal_collect(). State records and truncates are written from memory, the
  * rest is read from the segment (READ queue) and checked; a copy that does not match its checksum ends the attempt and the segment stays.
  *
+ * A copy that reclaims space on a filling disk (journal_reclaim.c) is paced instead: it appends a
+ * block, waits until that is durable, and rests.
+ *
  * Copies are appended many at a time. A block begins at a multiple of 4 KiB: small records that each went with a flush of their own would fill their segment as badly as the
  * ones they were copied from, which made it the next one to be carried, for ever. */
 
 enum {
     CARRY_OVERHEAD_BYTES = 2 * JF_ALIGN, /* the padding of the copies and of the free record */
-    URGENT_GAIN = 4                      /* an urgent copy frees this multiple of its size */
+    URGENT_GAIN = 4,                     /* an urgent copy frees this multiple of its size */
+    MERGE_DIVISOR = 4,                   /* a segment is sparse if at most this part is live */
+    PACED_STEP_BYTES = 256 << 10,        /* a put waits for one such block at most */
+    PACED_REST_FACTOR = 2                /* of a step's duration */
 };
 
 enum carry_state {
     CARRY_DIR,    /* reading the footer */
     CARRY_PARKED, /* the budget of this call is used up, or nothing was started yet */
     CARRY_READ,   /* reading a record */
+    CARRY_FLUSH,  /* waiting until a paced step is durable */
     CARRY_SETTLE  /* all copies are appended; waiting until the last one is durable */
 };
 
@@ -38,6 +45,9 @@ struct carry {
     uint64_t budget;
     uint64_t copied_bytes;
     bool urgent;             /* is_urgent() when it began */
+    bool paced;
+    uint64_t began_ns;       /* of the paced step */
+    size_t n_sorted;         /* of dir */
     struct carried *reading;
     struct carried *read, **read_last; /* read, not appended yet */
     uint64_t read_bytes;
@@ -67,10 +77,12 @@ static void needs_of(struct journal *j, uint64_t group, struct journal_needs *n)
     }
 }
 
-/* Bytes of s that may still be needed; 0: none. Not more than an upper bound: a group's records count as a whole. */
-static uint64_t live_bytes(struct journal *j, const struct segment *s)
+/* Bytes of s that may still be needed; 0: none. Not more than an upper bound: a group's records count as a whole.
+ * Also updates the estimate of the dead bytes. */
+static uint64_t count_live_bytes(struct journal *j, struct segment *s)
 {
     uint64_t sum = 0;
+    struct dead_count dead = {0};
     for (size_t i = 0; i < s->n_groups; i++) {
         const struct segment_group *g = &s->groups[i];
         struct journal_needs n;
@@ -78,7 +90,9 @@ static uint64_t live_bytes(struct journal *j, const struct segment *s)
         if (!n.removed && ((g->index_max != 0 && g->index_max >= n.entry_needed) || g->end_max > n.offset_needed)) {
             sum += g->bytes;
         }
+        reclaim_count_group(&dead, g, &n);
     }
+    reclaim_note_count(s, &dead);
     return sum;
 }
 
@@ -94,6 +108,12 @@ bool record_is_needed(struct journal *j, const struct jf_dirent *d)
 
 /* States and truncates are carried from memory; free records and manifests have newer ones. */
 static bool record_is_live(struct journal *j, const struct jf_dirent *d) { return kind_is_stored(d->kind) && !entry_is_truncated(j, d) && record_is_needed(j, d); }
+
+/* A punched record stays dead, also if its group is created here again. */
+bool record_needs_copy(struct journal *j, const struct segment *s, const struct jf_dirent *d)
+{
+    return record_is_live(j, d) && !record_is_punched(s, d->pos, d->len);
+}
 
 static void drop_dead_truncates(struct journal *j, struct segment *s)
 {
@@ -209,6 +229,7 @@ static void carry_put_read(struct carry *c)
         struct carried *r = c->read;
         c->read = r->read_next;
         carry_put(c->journal, r);
+        reclaim_note_copy(c->journal, c->segment);
     }
     c->read_last = &c->read;
     c->read_bytes = 0;
@@ -259,6 +280,7 @@ void carry_abort(struct journal *j)
     struct carry *c = j->carry;
     if (c != NULL) {
         j->carry = NULL;
+        reclaim_end_copy(j);
         free(c->footer);
         free(c->dir);
         carried_free(c->reading);
@@ -277,12 +299,27 @@ static void carry_step(struct carry *c);
 static void carry_pause(struct carry *c);
 static void carry_smallest(struct journal *j, bool urgent);
 
+static void carry_rest(struct carry *c)
+{
+    if (c->paced) {
+        reclaim_rest(c->journal, PACED_REST_FACTOR * (env_now_ns(c->journal->env) - c->began_ns));
+    }
+}
+
+static void carry_step_durable(struct journal_append *a)
+{
+    struct carry *c = container_of(a, struct carry, settle);
+    c->state = CARRY_PARKED;
+    carry_rest(c);
+}
+
 static void carry_settled(struct journal_append *a)
 {
     struct carry *c = container_of(a, struct carry, settle);
     struct journal *j = c->journal;
     struct segment *s = c->segment;
     env_point(j->env, POINT_CARRY_SETTLED);
+    carry_rest(c);
     carry_abort(j);
     drop_dead_truncates(j, s);
     if (s->live_states == 0 && s->live_truncates == 0 && !s->damaged) {
@@ -317,7 +354,7 @@ static void carry_record_read(struct env_io *io)
             *c->read_last = r;
             c->read_last = &r->read_next;
             c->read_bytes += r->d.len;
-            if (c->read_bytes >= JOURNAL_CARRY_TOGETHER) {
+            if (!c->paced && c->read_bytes >= JOURNAL_CARRY_TOGETHER) {
                 carry_put_read(c);
             }
             carry_step(c);
@@ -352,17 +389,25 @@ static void carry_step(struct carry *c)
     struct journal *j = c->journal;
     c->state = CARRY_PARKED;
     while (c->next < c->n_dir) {
+        if (c->segment->by_group && c->next >= c->n_sorted) {
+            c->n_sorted = reclaim_sort_part(c->dir, c->n_dir, c->next);
+        }
         const struct jf_dirent *d = &c->dir[c->next];
-        if (!record_is_live(j, d)) {
+        if (!record_needs_copy(j, c->segment, d)) {
             c->next++;
             continue;
         }
-        if (!c->urgent && !space_for_copies(j, 0)) {
+        if ((!c->urgent && !space_for_copies(j, 0)) || (c->paced && !reclaim_may_copy(j))) {
             carry_pause(c);
             return;
         }
         if (c->budget == 0) {
             carry_put_read(c);
+            if (c->paced) {
+                c->state = CARRY_FLUSH;
+                c->settle.done = carry_step_durable;
+                journal_barrier(j, &c->settle);
+            }
             return;
         }
         c->next++;
@@ -387,6 +432,21 @@ static void carry_step(struct carry *c)
     c->state = CARRY_SETTLE;
     c->settle.done = carry_settled;
     journal_barrier(j, &c->settle);
+}
+
+static bool is_worth_carrying(const struct journal *j, const struct segment *s);
+
+/* Takes the first step, unless the directory shows that the dead bytes were overestimated. */
+static void carry_start(struct carry *c)
+{
+    struct journal *j = c->journal;
+    if (c->paced && !reclaim_confirm_copy(j, c->segment, c->dir, c->n_dir) &&
+        !is_worth_carrying(j, c->segment)) {
+        carry_rest(c);
+        carry_abort(j);
+    } else {
+        carry_step(c);
+    }
 }
 
 static void carry_dir_read(struct env_io *io)
@@ -414,14 +474,27 @@ static void carry_dir_read(struct env_io *io)
             }
             free(c->footer);
             c->footer = NULL;
-            carry_step(c);
+            carry_start(c);
         }
     }
     journal_unref(j);
 }
 
+static void carry_renew_budget(struct carry *c)
+{
+    c->budget = c->paced ? PACED_STEP_BYTES : JOURNAL_CARRY_PER_CALL;
+    c->began_ns = env_now_ns(c->journal->env);
+}
+
 static void carry_begin(struct journal *j, struct segment *s, bool urgent)
 {
+    bool paced = !urgent && reclaim_wants_copy(j, s);
+    if (paced && !reclaim_begin_copy(j, s)) {
+        return;
+    }
+    if (s->copied == 0) { /* a packed segment is cheap to read only in order */
+        s->by_group = paced && s->packed == NULL && !j->no_holes;
+    }
     env_point(j->env, POINT_CARRY_BEGIN);
     struct carry *c = xcalloc(1, sizeof *c);
     j->carry = c;
@@ -429,7 +502,8 @@ static void carry_begin(struct journal *j, struct segment *s, bool urgent)
     c->segment = s;
     c->urgent = urgent;
     c->read_last = &c->read;
-    c->budget = JOURNAL_CARRY_PER_CALL;
+    c->paced = paced;
+    carry_renew_budget(c);
     c->next = s->copied;
     c->copied_bytes = s->copied_bytes;
     s->damaged = false; /* it is seen again if it still matters */
@@ -437,7 +511,7 @@ static void carry_begin(struct journal *j, struct segment *s, bool urgent)
         c->n_dir = s->n_dir;
         c->dir = xmalloc((s->n_dir > 0 ? s->n_dir : 1) * sizeof *c->dir);
         memcpy(c->dir, s->dir, s->n_dir * sizeof *c->dir);
-        carry_step(c);
+        carry_start(c);
         return;
     }
     c->state = CARRY_DIR;
@@ -464,8 +538,9 @@ static bool is_worth_carrying(const struct journal *j, const struct segment *s)
     }
     uint64_t copy = left_to_copy(s), all = copy + s->state_bytes;
     bool unsealed = s->footer_pos == 0; /* left by an earlier life: scanned at every start until it is gone */
-    /* What holes gave back is not gained again; with room to spare, few large segments are better all the same. */
-    uint64_t size = s->tail - JF_DATA - (space_needs_holes(j, all) ? s->punched : 0);
+    /* What holes gave back is not gained again. With space to spare, sparse files are merged anyway. */
+    bool merges = !space_needs_holes(j, all) && copy <= s->tail / MERGE_DIVISOR;
+    uint64_t size = s->tail - JF_DATA - (merges ? 0 : s->punched);
     if (s->packed != NULL) {
         /* Its padding takes no space, but replaced snapshots do. */
         size = max_u64(segment_record_bytes(s),
@@ -504,7 +579,8 @@ static bool is_urgent(const struct journal *j, const struct segment *s)
 
 bool carry_is_due(const struct journal *j, const struct segment *s)
 {
-    return carry_is_busy(j, s) || is_worth_carrying(j, s);
+    return carry_is_busy(j, s) || (is_worth_carrying(j, s) && !reclaim_defers_copy(j, s)) ||
+           reclaim_wants_copy(j, s);
 }
 
 /* The smallest copy first: it needs the least room, and makes some for the next one. */
@@ -520,7 +596,7 @@ static void carry_smallest(struct journal *j, bool urgent)
             continue;
         }
         if (is_settled(j, s) && !holes_busy(j, s) &&
-            (urgent ? is_urgent(j, s) : is_worth_carrying(j, s)) &&
+            (urgent ? is_urgent(j, s) : carry_is_due(j, s)) &&
             (best == NULL || left_to_copy(s) < left_to_copy(best))) {
             best = s;
         }
@@ -532,9 +608,19 @@ static void carry_smallest(struct journal *j, bool urgent)
     }
 }
 
+void carry_resume(struct journal *j)
+{
+    if (j->carry != NULL && j->carry->paced && j->carry->state == CARRY_PARKED) {
+        carry_renew_budget(j->carry);
+        carry_step(j->carry);
+    } else if (j->reclaim.copying) {
+        carry_smallest(j, false);
+    }
+}
+
 static void look_at(struct journal *j, struct segment *s)
 {
-    uint64_t live = live_bytes(j, s);
+    uint64_t live = count_live_bytes(j, s);
     if (s->live_truncates > 0 && live == 0) {
         drop_dead_truncates(j, s);
     }
@@ -577,13 +663,14 @@ void journal_collect(struct journal *j)
         return;
     }
     index_tick(j);
-    if (j->carry != NULL && j->carry->state == CARRY_PARKED) {
-        j->carry->budget = JOURNAL_CARRY_PER_CALL;
+    if (j->carry != NULL && !j->carry->paced && j->carry->state == CARRY_PARKED) {
+        carry_renew_budget(j->carry);
         carry_step(j->carry);
     }
     uint64_t checks = j->collect_debt;
+    uint64_t limit = j->reclaim.punching ? JOURNAL_CHECKS_RECLAIMING : JOURNAL_CHECKS_PER_CALL;
     size_t seen = 0;
-    while (seen < j->n_segments && checks < JOURNAL_CHECKS_PER_CALL) {
+    while (seen < j->n_segments && checks < limit) {
         if (j->collect_cursor >= j->n_segments) {
             j->collect_cursor = 0;
         }
@@ -594,12 +681,15 @@ void journal_collect(struct journal *j)
         size_t before = j->n_segments;
         if (is_settled(j, s) && !busy) {
             look_at(j, s);
+        } else if (s == j->active) {
+            count_live_bytes(j, s);
         }
         if (j->n_segments == before) {
             j->collect_cursor++;
         }
     }
-    j->collect_debt = checks - min_u64(checks, JOURNAL_CHECKS_PER_CALL);
+    j->collect_debt = checks - min_u64(checks, limit);
+    reclaim_update(j);
     carry_smallest(j, true);
     carry_smallest(j, false);
     holes_make(j);

@@ -1,5 +1,6 @@
 /* Hole punching: releases the dead parts of a sealed segment to the file system without copying the
- * live ones. It is for a disk so full of large segments that no copy fits.
+ * live ones. It is the first step of reclaiming space (journal_reclaim.c), and the only one on a
+ * disk so full of large segments that no copy fits.
  *
  * The steps are: read the footer and block headers; find the dead pages; write and sync the note
  * that lists the holes (F9); let readers, the scrubber and recovery use it; punch the holes.
@@ -32,6 +33,9 @@ struct punch {
     struct hole_map *holes; /* hole map after this round */
     /* remaining size of the reserve file (reserve_file.h), or UINT64_MAX if it was not used */
     uint64_t kept;
+    uint64_t dead; /* bytes of the dead entries and batches, counted as in segment_group */
+    bool paced;    /* the next one follows after a rest, and not only with the next tick */
+    uint64_t began_ns;
     int status;
 };
 
@@ -176,7 +180,9 @@ static bool find_holes(struct punch *p)
     size_t b = 0;
     for (size_t i = 0; i < p->n_dir; i++) {
         const struct jf_dirent *d = &p->dir[i];
-        if (!is_alive(p->journal, s, d)) {
+        /* A punched record stays dead, also if its group is created here again. */
+        if (!is_alive(p->journal, s, d) || record_is_punched(s, d->pos, d->len)) {
+            p->dead += kind_is_stored(d->kind) ? stored_bytes(d) : 0;
             continue;
         }
         while (b < p->n_blocks && p->blocks[b].end <= d->pos) {
@@ -213,6 +219,9 @@ static void finish_punch(struct punch *p)
     struct segment *s = p->segment;
     j->punch = NULL;
     j->kept = min_u64(j->kept, p->kept);
+    if (p->paced) {
+        reclaim_rest(j, env_now_ns(j->env) - p->began_ns);
+    }
     punch_free(p);
     segment_unpin(j, s);
     journal_unref(j);
@@ -319,6 +328,23 @@ static void note_done(struct env_job *job)
     submit_job(p, punch_work, punch_done);
 }
 
+/* Derives the length and the directory of the block at `pos` from the footer, which saves a read.
+ * *next is the first entry of p->dir that may be in it. Returns false if no record begins there. */
+static bool derive_block(const struct punch *p, size_t *next, uint64_t pos,
+                         struct jf_block_header *h)
+{
+    while (*next < p->n_dir && p->dir[*next].pos < pos) {
+        ++*next;
+    }
+    uint64_t body = 0, n = 0, first = pos + JF_BLOCK_HEADER_SIZE + JF_RECORD_HEADER_SIZE;
+    for (; *next < p->n_dir && p->dir[*next].pos == first + body; ++*next, n++) {
+        body += jf_record_length(p->dir[*next].len);
+    }
+    h->length = (uint32_t)jf_block_length(body, n);
+    h->dir_pos = (uint32_t)(JF_BLOCK_HEADER_SIZE + body);
+    return n > 0;
+}
+
 static void scan_work(struct env_job *job)
 {
     struct punch *p = container_of(job, struct punch, job);
@@ -330,12 +356,14 @@ static void scan_work(struct env_job *job)
         !scan_footer(p->journal, s, s->tail, &p->dir, &p->n_dir, &footer_pos, &h)) {
         p->status = -EIO;
     }
+    size_t next = s->footer_pos != 0 ? 0 : p->n_dir; /* only a footer lists every record */
     for (uint64_t pos = JF_DATA; p->status == 0 && (pos = holes_end(s->holes, pos)) < footer_pos;
          pos += h.length) {
         uint8_t buf[JF_BLOCK_HEADER_SIZE];
-        if (env_file_pread(env, s->file, buf, sizeof buf, pos) != sizeof buf ||
-            !jf_block_header_decode(buf, sizeof buf, s->salt, false, &h) ||
-            h.length > footer_pos - pos) {
+        bool known = derive_block(p, &next, pos, &h) ||
+                     (env_file_pread(env, s->file, buf, sizeof buf, pos) == sizeof buf &&
+                      jf_block_header_decode(buf, sizeof buf, s->salt, false, &h));
+        if (!known || h.length > footer_pos - pos) {
             p->status = -EIO;
             break;
         }
@@ -353,9 +381,14 @@ static void scan_done(struct env_job *job)
 {
     struct punch *p = container_of(job, struct punch, job);
     struct segment *s = p->segment;
-    s->holes_seen = max_u64(s->live_seen, 1);
-    if (punch_can_continue(p) && find_holes(p) &&
-        holes_bytes(p->holes) >= s->punched + (s->tail - s->punched) / MIN_GAIN_DIVISOR) {
+    bool found = punch_can_continue(p) && find_holes(p);
+    uint64_t holes = found ? holes_bytes(p->holes) : 0;
+    bool worthwhile = reclaim_note_survey(s, found ? p->dead : 0, holes);
+    if (space_needs_holes(p->journal, 0)) {
+        s->holes_seen = max_u64(s->live_seen, 1);
+        worthwhile |= holes >= s->punched + (s->tail - s->punched) / MIN_GAIN_DIVISOR;
+    }
+    if (found && worthwhile) {
         submit_job(p, note_work, note_done);
     } else {
         finish_punch(p);
@@ -372,7 +405,9 @@ static uint64_t reclaimable_bytes(const struct journal *j, const struct segment 
              alive = s->live_seen + s->state_bytes, part = size / MIN_GAIN_DIVISOR;
     bool settled = s->state == SEGMENT_SEALED && s->number < j->durable_segment &&
                    s->stable >= JOURNAL_STABLE_CALLS;
-    if (s->packed != NULL || pack_is_busy(j, s)) {
+    /* Holes would keep such copies from being packed, which frees more. */
+    bool awaits_packing = s->dead.has_unpacked_copies && s->live_seen == s->record_bytes;
+    if (s->packed != NULL || pack_is_busy(j, s) || awaits_packing) {
         return 0;
     }
     bool scanned_before = s->holes_seen != 0 && s->live_seen + part > s->holes_seen;
@@ -383,17 +418,18 @@ static uint64_t reclaimable_bytes(const struct journal *j, const struct segment 
 
 void holes_make(struct journal *j)
 {
-    if (j->punch != NULL || j->no_holes || !space_needs_holes(j, 0)) {
+    if (j->punch != NULL || j->no_holes) {
         return;
     }
     struct segment *best = NULL;
-    for (size_t i = 0; i < j->n_segments; i++) {
+    for (size_t i = 0; i < j->n_segments && space_needs_holes(j, 0); i++) {
         struct segment *s = j->segments[i];
         if (reclaimable_bytes(j, s) > (best != NULL ? reclaimable_bytes(j, best) : 0) &&
             !carry_is_busy(j, s)) {
             best = s;
         }
     }
+    best = best != NULL ? best : reclaim_choose_survey(j);
     if (best == NULL) {
         return;
     }
@@ -409,6 +445,8 @@ void holes_make(struct journal *j)
     p->journal = j;
     p->segment = best;
     p->kept = UINT64_MAX;
+    p->paced = j->reclaim.surveying;
+    p->began_ns = env_now_ns(j->env);
     if (best->footer_pos == 0) {
         p->n_dir = best->n_dir;
         p->dir = memcpy(xmalloc((best->n_dir + 1) * sizeof *p->dir), best->dir,

@@ -15,6 +15,7 @@
  * journal_replay.c   recovery: directory entries in the order of jseq -> what each group has
  * journal_preload.c  recovery: reads state records and logs in the order of the disk
  * journal_collect.c  frees and carries forward
+ * journal_reclaim.c  decides when a filling disk gets back the space of dead records
  * journal_holes.c    gives the dead parts of segments back to the file system
  * journal_pack.c     replaces sealed segments by packed copies
  * journal_traffic.c  sizes segments and the pool by the traffic
@@ -31,6 +32,7 @@
 #include "storage/journal/journal.h"
 #include "storage/journal/journal_format.h"
 #include "storage/journal/journal_index.h"
+#include "storage/journal/journal_reclaim.h"
 #include "storage/journal/pack/pack_file.h"
 #include "storage/reserve_file.h"
 
@@ -44,6 +46,7 @@ enum {
     JOURNAL_CARRY_PER_CALL = 4 * 1024 * 1024,
     JOURNAL_CARRY_TOGETHER = 64 * 1024,    /* so much is read before it is appended */
     JOURNAL_CHECKS_PER_CALL = 16384,       /* (segment, group) pairs looked at in one journal_collect() */
+    JOURNAL_CHECKS_RECLAIMING = 8 * JOURNAL_CHECKS_PER_CALL, /* while space is being reclaimed */
     JOURNAL_STABLE_CALLS = 4,              /* a segment is carried when its live share stood still for so many looks */
     JOURNAL_STABLE_DAMAGED = 60,           /* the same where damage was found: its owner needs time to get it from elsewhere */
     JOURNAL_PACE_MS = 1000,                /* window of journal_pace_ns() */
@@ -55,6 +58,7 @@ struct segment_group {
     uint64_t group;
     uint64_t index_max;   /* of entries */
     uint64_t end_max;     /* offset after the last record of its batches */
+    uint64_t count;       /* records in its batches */
     uint64_t jseq_min;    /* of entries: a truncate with a lower jseq does not concern them */
     uint64_t bytes;       /* with the entries in both directories: what a copy takes */
 };
@@ -109,6 +113,8 @@ struct segment {
     unsigned stable;
     size_t copied;                /* so many of its directory entries were copied before room ran out; a later carry goes on there */
     uint64_t copied_bytes;        /* of live_seen */
+    bool by_group;                /* `copied` refers to the order of reclaim_sort_part() */
+    struct segment_dead dead;
     struct pack_table *packed;    /* NULL: not packed. It and `file` change only without pins */
     uint64_t pack_from_ms;        /* earliest time of the next attempt to pack it */
     bool repack;                  /* one copy of some packed metadata is damaged */
@@ -345,6 +351,7 @@ struct journal {
     struct carry *carry;
     struct carried *carried;       /* copies being made or on their way */
     struct punch *punch;           /* a segment in which holes are being made */
+    struct journal_reclaim reclaim;
     bool no_holes;                 /* the file system cannot */
 
     bool may_pack;
@@ -385,6 +392,11 @@ static inline struct place state_place(const struct state_record *r)
     return (struct place){.segment = r->segment, .pos = r->d.pos, .len = r->d.len, .crc = r->d.crc};
 }
 static inline bool kind_is_stored(unsigned kind) { return kind == JOURNAL_ENTRY || kind == JOURNAL_BATCH; }
+/* Returns the space of a record with its entries in both directories. */
+static inline uint64_t stored_bytes(const struct jf_dirent *d)
+{
+    return jf_record_length(d->len) + 2 * JF_DIRENT_SIZE;
+}
 
 /* journal.c */
 /* A copy of the record d, which keeps its identity; a->record gives the bytes. */
@@ -471,6 +483,7 @@ void segment_release_slack(struct journal *j);
 /* journal_traffic.c */
 void traffic_tick(struct journal *j);      /* once a second */
 void traffic_note_seal(struct journal *j); /* plans the next segment's size */
+void traffic_seal(struct journal *j);      /* ends the active segment early, if it can now */
 
 /* journal_pack.c */
 #define PACK_TEMPORARY_NAME "packing"
@@ -486,6 +499,8 @@ void pack_tick(struct journal *j); /* once a second */
 /* Makes the job's segment use the packed file, if that is ready and no read is in flight. */
 void pack_switch_files(struct journal *j);
 bool pack_is_busy(const struct journal *j, const struct segment *s);
+/* Returns the bytes that packing a sealed segment is expected to save, or 0 if it stays as it is. */
+uint64_t pack_expected_gain(const struct journal *j, const struct segment *s);
 /* Returns true if a segment is being packed, or the newest sealed one may be soon. */
 bool pack_is_pending(const struct journal *j);
 /* Returns true if the segment's name may refer to another file than s->file. */
@@ -609,7 +624,11 @@ bool place_is_durable(const struct journal *j, const struct place *p);
 /* journal_collect.c */
 /* The owner needs the entry or batch d, whether it was truncated or not. */
 bool record_is_needed(struct journal *j, const struct jf_dirent *d);
+/* Returns true if a carry of the segment has to copy the entry or batch d. */
+bool record_needs_copy(struct journal *j, const struct segment *s, const struct jf_dirent *d);
 void carry_abort(struct journal *j);
+/* Takes the next step of a paced copy, or begins the next copy. */
+void carry_resume(struct journal *j);
 bool carry_is_busy(const struct journal *j, const struct segment *s);
 /* Returns true if the segment is being carried, or waits for its turn. */
 bool carry_is_due(const struct journal *j, const struct segment *s);
@@ -626,7 +645,7 @@ struct hole_map *holes_copy(const struct hole_map *holes);
 bool record_is_punched(const struct segment *s, uint32_t pos, uint32_t len);
 /* What the file of a segment says of its holes, read past the page cache: malloc'ed, NULL if there are none. 0, or ENV_EXIT_FORMAT for a newer note. */
 int holes_read(struct journal *j, const struct jf_segment_header *h, uint64_t file_size, struct hole_map **out);
-/* Begins with the segment that gives most, if room is short. */
+/* Begins with the segment that gives most, if the disk is nearly full or space is being reclaimed. */
 void holes_make(struct journal *j);
 bool holes_busy(const struct journal *j, const struct segment *s);
 

@@ -22,8 +22,9 @@ struct pack_job {
     struct pack_writer writer;
     char path[JOURNAL_PATH_MAX], target[JOURNAL_PATH_MAX];
     bool running, abandon, rename_failed;
-    int status;       /* -EAGAIN until the job has ended */
-    uint64_t charged; /* bytes counted in journal.grown */
+    int status;        /* -EAGAIN until the job has ended */
+    uint64_t began_ns; /* of the step */
+    uint64_t charged;  /* bytes counted in journal.grown */
 };
 
 static void temporary_path(const struct journal *j, char path[JOURNAL_PATH_MAX])
@@ -150,6 +151,7 @@ static void close_done(struct env_job *job)
 static void submit_job(struct journal *j, env_job_work work, env_job_cb done)
 {
     j->pack_job->running = true;
+    j->pack_job->began_ns = env_now_ns(j->env);
     j->refs++;
     env_job_submit(j->env, ENV_QUEUE_BULK, &j->pack_job->job, work, done);
 }
@@ -196,6 +198,9 @@ static void pack_done(struct env_job *job)
     x->running = false;
     j->grown += x->writer.file_size - x->charged;
     x->charged = x->writer.file_size;
+    if (j->reclaim.copying && j->reclaim.pack_backlog > 0) {
+        reclaim_rest(j, env_now_ns(j->env) - x->began_ns);
+    }
     if (!j->closed && !j->dead) {
         if (x->rename_failed) { /* it is unknown which file has the segment's name */
             journal_disk_error(j, "renaming a packed segment", x->status);
@@ -227,16 +232,27 @@ static bool will_stay(const struct journal *j, const struct segment *s)
     return s->stable >= JOURNAL_STABLE_CALLS && !carry_is_due(j, s);
 }
 
-static bool is_worth_packing(const struct journal *j, const struct segment *s)
+static bool may_be_packed(const struct segment *s)
 {
-    if (s->state != SEGMENT_SEALED || s->number >= j->durable_segment ||
-        (s->packed != NULL && !s->repack) || s->damaged || s->gaps || s->holes != NULL ||
-        env_now_ms(j->env) < s->pack_from_ms) {
-        return false;
+    return s->state == SEGMENT_SEALED && !s->damaged && !s->gaps && s->holes == NULL;
+}
+
+uint64_t pack_expected_gain(const struct journal *j, const struct segment *s)
+{
+    if (!j->may_pack || !may_be_packed(s) || s->packed != NULL || s->pack_from_ms == UINT64_MAX) {
+        return 0;
     }
     uint64_t gain = estimate_gain(s);
-    return (s->repack || gain >= max_u64(s->tail / GAIN_DIVISOR, GAIN_MIN)) && !holes_busy(j, s) &&
-           will_stay(j, s) && space_for_packing(j, s->tail - gain);
+    /* Otherwise the copies could take more space than the segments that they replaced. */
+    uint64_t least = s->dead.has_unpacked_copies ? 0 : s->tail / GAIN_DIVISOR;
+    return gain >= max_u64(least, GAIN_MIN) ? gain : 0;
+}
+
+static bool is_worth_packing(const struct journal *j, const struct segment *s)
+{
+    return may_be_packed(s) && s->number < j->durable_segment &&
+           env_now_ms(j->env) >= s->pack_from_ms && (s->repack || pack_expected_gain(j, s) > 0) &&
+           !holes_busy(j, s) && will_stay(j, s) && space_for_packing(j, s->tail - estimate_gain(s));
 }
 
 static void begin_job(struct journal *j, struct segment *s)

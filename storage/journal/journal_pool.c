@@ -61,7 +61,7 @@ void pool_take(struct journal *j, struct segment_job *job)
 void pool_name(struct journal *j, struct segment_job *job)
 {
     job->to[0] = '\0';
-    uint64_t limit = max_u64(j->o.pool_max, 2 * j->planned_size);
+    uint64_t limit = min_u64(max_u64(j->o.pool_max, 2 * j->planned_size), reclaim_pool_limit(j));
     if (!space_is_short(j) && job->size / 2 <= space_segment_size(j) &&
         j->pool_bytes + j->pool_incoming + job->size <= limit && 2 * job->size >= j->planned_size) {
         j->pool_incoming += job->size;
@@ -185,7 +185,8 @@ static void prewrite_step(struct env_timer *t)
     }
     if (s->file == NULL) {
         uint64_t size = space_segment_size(j);
-        if (j->pool_bytes >= j->pool_want || spare < 4 * size) {
+        if (j->pool_bytes >= j->pool_want || spare < 4 * size ||
+            j->pool_bytes + size > reclaim_pool_limit(j)) {
             return;
         }
         s->journal = j;

@@ -171,6 +171,7 @@ static int take_holes(struct journal *j, struct recovery *r, struct segment *s, 
     } else if (s->holes != NULL) {
         int64_t taken = env_file_allocated(j->env, s->file);
         s->punched = taken >= 0 ? min_u64(holes_bytes(s->holes), s->size - min_u64(s->size, (uint64_t)taken)) : 0;
+        s->dead.surveyed = holes_bytes(s->holes);
     }
     return e;
 }

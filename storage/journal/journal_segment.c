@@ -133,6 +133,7 @@ void segment_note_run(struct segment *s, const struct index_run *run)
         g->jseq_min = min_u64(g->jseq_min, run->ref.jseq);
     }
     g->end_max = max_u64(g->end_max, run->offset + run->count);
+    g->count += run->count;
     g->bytes += run->stored_bytes;
     s->record_bytes += run->stored_bytes;
 }
@@ -149,8 +150,9 @@ void segment_note(struct segment *s, const struct jf_dirent *d)
     }
     if (d->b > 0) {
         g->end_max = max_u64(g->end_max, d->a + d->b);
+        g->count += d->b;
     }
-    uint64_t bytes = jf_record_length(d->len) + 2 * JF_DIRENT_SIZE;
+    uint64_t bytes = stored_bytes(d);
     g->bytes += bytes;
     s->record_bytes += bytes;
 }

@@ -75,6 +75,15 @@ static void measure_tick(struct journal *j, uint64_t now)
     t->payload = j->stats.bytes_payload;
 }
 
+void traffic_seal(struct journal *j)
+{
+    if (j->active->n_dir > 0 && j->spare_state != SPARE_RUNNING) {
+        j->traffic.sealed_ms = env_now_ms(j->env) - FAST_FILL_MS; /* it has not filled */
+        segment_begin(j, 0);
+        segment_put_manifest(j);
+    }
+}
+
 /* Ends an active segment that was sized for more traffic or space, so that it can be carried or
  * packed, or for larger records, so that its directory can be freed. */
 static void seal_oversized(struct journal *j)
@@ -82,10 +91,8 @@ static void seal_oversized(struct journal *j)
     const struct segment *s = j->active;
     bool oversized = (s->allocated > j->planned_size || exceeds_index_memory(j, 1)) &&
                      j->head == NULL && journal_space(j);
-    if ((oversized || space_needs_seal(j)) && s->n_dir > 0 && j->spare_state != SPARE_RUNNING) {
-        j->traffic.sealed_ms = env_now_ms(j->env) - FAST_FILL_MS; /* it has not filled */
-        segment_begin(j, 0);
-        segment_put_manifest(j);
+    if (oversized || space_needs_seal(j)) {
+        traffic_seal(j);
     }
 }
 

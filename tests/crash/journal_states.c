@@ -16,7 +16,7 @@
 
 #include "proto/base.h"
 #include "storage/sim/env_sim.h"
-#include "storage/journal/journal_index.h"
+#include "storage/journal/journal_impl.h"
 
 enum { GROUPS = 5, ENTRIES_MAX = 2048, SUBSETS = 8, WAYS = SUBSETS + 2, CHILD_SECONDS_MAX = 20, FAILURES_MAX = 5 };
 #define NEARLY_ALL (600ull << 30) /* of the simulated disk's TiB */
@@ -54,7 +54,7 @@ struct run {
 
     uint64_t calls;           /* that changed the disk */
     uint64_t step, part;      /* crash at every step-th call */
-    uint64_t states, failures, freed, carried, punched, packed;
+    uint64_t states, failures, freed, carried, punched, packed, paced;
     bool tracing, child, pack;
     int way;
     struct sim_disk_copy *disk;
@@ -434,6 +434,7 @@ static void turn(void *arg)
     if (pick(run, 4) == 0 || run->pack) {
         journal_collect(run->journal);
     }
+    run->paced += run->journal->reclaim.claimed != 0;
 }
 
 static void go_on(struct run *run, uint64_t us)
@@ -504,11 +505,12 @@ static void play(struct run *run, uint64_t turns)
 }
 
 static const char usage[] =
-    "sluice-journal-states [--seed N] [--turns N] [--step N [--from N]] [--jobs N] [--holes] [--pack] [--disable-journal MASK]\n"
+    "sluice-journal-states [--seed N] [--turns N] [--step N [--from N]] [--jobs N] [--holes] [--pack] [--reclaim] [--disable-journal MASK]\n"
     "Crashes a scripted run of a journal before each call that changes the disk, with all unsynced bytes and names lost, all kept, and 8 random subsets of them, and judges what is recovered.\n"
     "  --turns N  length of the script (450 unless told); --step N: at every N-th call only, the first of them being call --from; --seed N: another script\n"
     "  --holes: the disk is nearly full all the time, so that holes are punched into segments\n"
     "  --pack: segments are packed, and all recovered entries are read\n"
+    "  --reclaim: the space of dead records is reclaimed at once, by holes and paced copies\n"
     "  --disable-journal MASK: without single rules (storage/README.md), which must then fail\n"
     "Exit status: 0 as it should be, 1 a state was not recovered, 2 a wrong argument.\n";
 
@@ -516,10 +518,10 @@ int main(int argc, char **argv)
 {
     uint64_t seed = 1, turns = 450, step = 1, from = 0, jobs = 2;
     unsigned disable = 0;
-    bool holes = false, pack = false;
+    bool holes = false, pack = false, reclaim = false;
     static const struct option options[] = {{"help", no_argument, NULL, 'h'}, {"seed", required_argument, NULL, 's'}, {"turns", required_argument, NULL, 't'},
                                             {"step", required_argument, NULL, 'e'}, {"from", required_argument, NULL, 'f'}, {"jobs", required_argument, NULL, 'j'}, {"holes", no_argument, NULL, 'o'},
-                                            {"pack", no_argument, NULL, 'p'},
+                                            {"pack", no_argument, NULL, 'p'}, {"reclaim", no_argument, NULL, 'r'},
                                             {"disable-journal", required_argument, NULL, 'd'}, {NULL, 0, NULL, 0}};
     for (int c; (c = getopt_long(argc, argv, "", options, NULL)) != -1;) {
         uint64_t v = optarg != NULL ? strtoull(optarg, NULL, 10) : 0;
@@ -532,6 +534,7 @@ int main(int argc, char **argv)
         case 'j': jobs = v; break;
         case 'o': holes = true; break;
         case 'p': pack = true; break;
+        case 'r': reclaim = true; break;
         case 'd': disable = (unsigned)strtoul(optarg, NULL, 0); break;
         default: return 2;
         }
@@ -549,7 +552,7 @@ int main(int argc, char **argv)
             struct run *run = xcalloc(1, sizeof *run);
             run->seed = seed;
             run->pack = pack;
-            run->o.test_disable = disable;
+            run->o.test_disable = disable | (reclaim ? JOURNAL_TEST_RECLAIM_DELAY : 0);
             run->o.reserve = holes ? NEARLY_ALL : 0;
             run->step = step * jobs;
             run->part = part * step + from;
@@ -561,6 +564,10 @@ int main(int argc, char **argv)
             if (run->freed == 0 || run->carried == 0 || (holes && run->punched == 0)) {
                 printf("FAIL: this script shows nothing of freeing, carrying or punching\n");
                 run->failures++;
+            }
+            if (reclaim) {
+                printf("%llu turns with a paced copy\n", (unsigned long long)run->paced);
+                run->failures += run->paced == 0 || run->punched == 0;
             }
             if (pack) {
                 printf("%llu segments packed\n", (unsigned long long)run->packed);
