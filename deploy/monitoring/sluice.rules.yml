@@ -123,12 +123,19 @@ groups:
           summary: "The node keeps restarting."
           description: "Check the node's log and exit status."
       - alert: SluiceDiskFillsUp
-        expr: sluice_disk_free_bytes < 5 * 1024^3 or predict_linear(sluice_disk_free_bytes[6h], 86400) < 0
+        expr: (sluice_disk_free_bytes < 5 * 1024^3 unless sluice_disk_free_bytes + sluice_journal_reclaimable_bytes >= 5 * 1024^3) or (predict_linear(sluice_disk_free_bytes[6h], 86400) < 0 unless predict_linear(sluice_disk_free_bytes[6h], 86400) + sluice_journal_reclaimable_bytes >= 0)
         for: 30m
         labels: {severity: critical}
         annotations:
           summary: "The node's disk is nearly full. A node with a full disk rejects records."
           description: "Lower the retention, delete streams or enlarge the disk."
+      - alert: SluiceDiskReclaimsSlowly
+        expr: sluice_disk_free_bytes < 5 * 1024^3 and sluice_journal_reclaimable_bytes > sluice_disk_free_bytes
+        for: 30m
+        labels: {severity: critical}
+        annotations:
+          summary: "The node's disk is nearly full, and the space of deleted records is being freed too slowly."
+          description: "Reduce the write rate until the free space grows, or enlarge the disk."
       - alert: SluiceDamageUnrepaired
         expr: sluice_damage_unrepaired > 0
         for: 30m

@@ -51,6 +51,7 @@ typedef void (*inspect_done)(void *arg, const Sluice__ReplicaInspectReply *reply
 /* Disk space of a node's journals, in bytes. */
 struct journal_usage {
     uint64_t segments, pool;
+    uint64_t reclaimable; /* the part of `segments` that the node frees by itself */
 };
 
 struct controller_options {

@@ -303,6 +303,7 @@ static void build(struct controller *c, struct report *x, bool complete)
     x->space.reserve = s->disk_reserve;
     x->space.journal_bytes = journals.segments;
     x->space.pool_bytes = journals.pool;
+    x->space.reclaimable_bytes = journals.reclaimable;
     m->space = &x->space;
     m->vault = x->vault_list;
     m->n_vault = keys_vault(c->o.keys, x->vault);
@@ -663,6 +664,8 @@ int reports_take(struct controller *c, const Sluice__Report *m, bool *want_compl
     n->disk_reserve = m->space != NULL ? m->space->reserve : 0;
     n->journals.segments = m->space != NULL ? m->space->journal_bytes : 0;
     n->journals.pool = m->space != NULL ? m->space->pool_bytes : 0;
+    n->journals.reclaimable =
+        m->space != NULL ? min_u64(m->space->reclaimable_bytes, m->space->journal_bytes) : 0;
     n->phase = m->phase;
     n->disk_full = m->disk_full;
     n->features = m->features != 0 ? m->features : FEATURE_LEVEL_FIRST;

@@ -159,6 +159,7 @@ static void add_nodes(const struct controller *c, const struct cluster_map *map,
         }
         info->version = (char *)(info->id == c->self ? SLUICE_VERSION : n != NULL ? n->version : "");
         info->disk_free = n != NULL && !dead ? n->disk_free : 0;
+        info->disk_reclaimable = n != NULL && !dead ? n->journals.reclaimable : 0;
         if (n != NULL && node_reports(c, info->id)) {
             info->stalled = n->stalled;
             info->stall_reason = (char *)n->stall_reason;

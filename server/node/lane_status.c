@@ -255,13 +255,14 @@ void lane_send_status(struct lane *l)
     struct journal_stats journal;
     journal_stats(l->journal, &journal);
     struct status_message *m = xmalloc(sizeof *m);
-    *m = (struct status_message){
-        .node = lane_node(l),
-        .lane = l->number,
-        .has_map = l->map != NULL,
-        .flush_ms = journal_pace_ns(l->journal) / 1000000U,
-        .disk_trouble = journal_trouble(l->journal),
-        .journal = {.segments = journal.segment_bytes, .pool = journal.pool_bytes}};
+    *m = (struct status_message){.node = lane_node(l),
+                                 .lane = l->number,
+                                 .has_map = l->map != NULL,
+                                 .flush_ms = journal_pace_ns(l->journal) / 1000000U,
+                                 .disk_trouble = journal_trouble(l->journal),
+                                 .journal = {.segments = journal.segment_bytes,
+                                             .pool = journal.pool_bytes,
+                                             .reclaimable = journal.reclaimable_bytes}};
     add_changed(l, m);
     bool replaced = add_lost(l, m) && l->new_groups != 0;
     const unsigned *standings = l->walks.standings;

@@ -53,6 +53,10 @@ static void add_histogram(struct metrics_histogram *sum, const struct metrics_hi
       "Bytes written to prepare spare segment files.") \
     X(segment_bytes, "journal_segment_bytes", "gauge", \
       "Disk space of the journal segments that are in use.") \
+    X(reclaimable_bytes, "journal_reclaimable_bytes", "gauge", \
+      "Disk space of deleted, expired and moved records that the node frees once its disk fills.") \
+    X(punched_bytes, "journal_punched_bytes_total", "counter", \
+      "Disk space freed by punching holes in journal segments.") \
     X(packed_segments, "journal_packed_segments", "gauge", \
       "Journal segments that are stored without padding and repeated headers.") \
     X(pack_failures, "journal_pack_failures_total", "counter", \

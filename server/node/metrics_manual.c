@@ -63,10 +63,21 @@ static const struct metric_advice {
     {"uptime_seconds", "reset three times in 30 minutes", "The node keeps restarting.",
      "Check the node's log and exit status.", "SluiceNodeRestarts",
      "resets(sluice_uptime_seconds[30m]) >= 3", "0m", "warning"},
-    {"disk_free_bytes", "below 5 GiB, or full within a day",
+    {"disk_free_bytes", "below 5 GiB, or full within a day, even with the reclaimable space",
      "The node's disk is nearly full. A node with a full disk rejects records.",
      "Lower the retention, delete streams or enlarge the disk.", "SluiceDiskFillsUp",
-     "sluice_disk_free_bytes < 5 * 1024^3 or predict_linear(sluice_disk_free_bytes[6h], 86400) < 0",
+     /* Older nodes have no metric of the reclaimable space. */
+     "(sluice_disk_free_bytes < 5 * 1024^3"
+     " unless sluice_disk_free_bytes + sluice_journal_reclaimable_bytes >= 5 * 1024^3)"
+     " or (predict_linear(sluice_disk_free_bytes[6h], 86400) < 0 unless"
+     " predict_linear(sluice_disk_free_bytes[6h], 86400) + sluice_journal_reclaimable_bytes >= 0)",
+     "30m", "critical"},
+    {"journal_reclaimable_bytes", "above the free space for 30 minutes, with less than 5 GiB free",
+     "The node's disk is nearly full, and the space of deleted records is being freed too slowly.",
+     "Reduce the write rate until the free space grows, or enlarge the disk.",
+     "SluiceDiskReclaimsSlowly",
+     "sluice_disk_free_bytes < 5 * 1024^3"
+     " and sluice_journal_reclaimable_bytes > sluice_disk_free_bytes",
      "30m", "critical"},
     {"damage_unrepaired", "above 0 for 30 minutes",
      "Data is damaged, and no live node has an intact copy.", "Start the nodes that are down.",

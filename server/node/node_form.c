@@ -186,6 +186,7 @@ static struct journal_usage sum_journal_usage(void *arg)
     for (unsigned i = 0; i < n->shared.n_lanes; i++) {
         sum.segments += n->journal_usage[i].segments;
         sum.pool += n->journal_usage[i].pool;
+        sum.reclaimable += n->journal_usage[i].reclaimable;
     }
     return sum;
 }

@@ -56,7 +56,8 @@ struct planner_node {
     uint64_t unreachable; /* the nodes that it reaches only through a relay */
     bool disk_known;      /* otherwise its space is not limited */
     uint64_t available;   /* bytes that it can still write, without its reserve */
-    uint64_t stored;      /* bytes of its journals; 0 if unknown */
+    uint64_t reclaimable; /* the part of `available` that dead records still occupy */
+    uint64_t stored;      /* bytes of its journals without those; 0 if unknown */
 };
 
 enum planner_role { PLANNER_VOTING, PLANNER_JOINING, PLANNER_LEAVING };

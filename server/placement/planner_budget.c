@@ -26,6 +26,21 @@ static uint32_t budget_limit_mib(const struct planner_cluster *p, const struct p
     return needed ? PLANNER_DRAIN_BUDGET_MIB : PLANNER_BALANCE_BUDGET_MIB;
 }
 
+/* Returns true if the copy would need space that the target has yet to reclaim. A node reclaims
+ * only if enough is dead and its disk is filling, so a copy to an emptier disk must not wait. */
+static bool awaits_reclaiming(const struct planner_budget *budget, const struct planner_cluster *p,
+                              const struct planner_move *move)
+{
+    enum { RECLAIMS_FROM_PERCENT = 70, RECLAIMABLE_MIN_PERCENT = 5 };
+    const struct planner_node *target = &p->nodes[move->to];
+    uint64_t capacity = p->totals[move->to].capacity, percent = capacity / 100;
+    uint64_t occupied = capacity - min_u64(capacity, target->available) + target->reclaimable +
+                        budget->worst_case[move->to];
+    return target->reclaimable > percent * RECLAIMABLE_MIN_PERCENT &&
+           occupied >= percent * RECLAIMS_FROM_PERCENT &&
+           occupied + p->shards[move->shard].bytes > percent * PLANNER_FILL_CANCEL;
+}
+
 bool planner_budget_admits(const struct planner_budget *budget, const struct planner_cluster *p,
                            const struct planner_move *move)
 {
@@ -34,6 +49,9 @@ bool planner_budget_admits(const struct planner_budget *budget, const struct pla
     uint32_t limit = budget_limit_mib(p, move);
     if (budget->receiving_mib[move->to] >= limit ||
         (s->sender != PLANNER_NONE && budget->sending_mib[s->sender] >= limit)) {
+        return false;
+    }
+    if (awaits_reclaiming(budget, p, move)) {
         return false;
     }
     /* Where a wrong size could fill the target, copies go one at a time, so that its free space

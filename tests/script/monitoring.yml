@@ -50,6 +50,38 @@ tests:
               summary: "The node's disk is nearly full. A node with a full disk rejects records."
               description: "Lower the retention, delete streams or enlarge the disk."
 
+  # Reclaimable space counts as free, unless it stays occupied on a nearly full disk. Instance 1 gets
+  # its space back, 2 has too little even so, 3 does not get it back, 4 is an older node, and 5
+  # fills up within a day only without its reclaimable space.
+  - interval: 5m
+    input_series:
+      - {series: 'sluice_disk_free_bytes{instance="1"}', values: '4000000000x82 90000000000x20'}
+      - {series: 'sluice_journal_reclaimable_bytes{instance="1"}', values: '3000000000x78 86000000000x3 0x20'}
+      - {series: 'sluice_disk_free_bytes{instance="2"}', values: '4000000000x100'}
+      - {series: 'sluice_journal_reclaimable_bytes{instance="2"}', values: '1000000000x100'}
+      - {series: 'sluice_disk_free_bytes{instance="3"}', values: '4000000000x100'}
+      - {series: 'sluice_journal_reclaimable_bytes{instance="3"}', values: '50000000000x100'}
+      - {series: 'sluice_disk_free_bytes{instance="4"}', values: '4000000000x100'}
+      - {series: 'sluice_disk_free_bytes{instance="5"}', values: '100000000000-500000000x100'}
+      - {series: 'sluice_journal_reclaimable_bytes{instance="5"}', values: '100000000000x100'}
+    alert_rule_test:
+      - eval_time: 410m
+        alertname: SluiceDiskFillsUp
+        exp_alerts:
+          - exp_labels: {severity: critical, instance: "2"}
+            exp_annotations: &fills_up
+              summary: "The node's disk is nearly full. A node with a full disk rejects records."
+              description: "Lower the retention, delete streams or enlarge the disk."
+          - exp_labels: {severity: critical, instance: "4"}
+            exp_annotations: *fills_up
+      - eval_time: 410m
+        alertname: SluiceDiskReclaimsSlowly
+        exp_alerts:
+          - exp_labels: {severity: critical, instance: "3"}
+            exp_annotations:
+              summary: "The node's disk is nearly full, and the space of deleted records is being freed too slowly."
+              description: "Reduce the write rate until the free space grows, or enlarge the disk."
+
   # A shard that moves from worker to worker is stuck with each for a while: the job is, all the time.
   - interval: 1m
     input_series:

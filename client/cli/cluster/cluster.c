@@ -27,6 +27,8 @@ static json_t *node_json(const Sluice__NodeInfo *n)
                      "stalled", n->stalled, "excluded", n->excluded);
     json_object_set_new(node, "voter", json_boolean(n->voter));
     json_object_set_new(node, "lost", json_boolean(n->lost));
+    json_object_set_new(node, "disk_reclaimable_bytes",
+                        json_integer((json_int_t)n->disk_reclaimable));
     catch_up_add_json(node, n);
     return kafka_addresses_add_json(node, n);
 }
@@ -65,6 +67,22 @@ static void print_nodes(const Sluice__ClusterStatusReply *r)
     }
     cli_table_print(&t, stdout);
     kafka_addresses_warn(r);
+}
+
+/* Omits the nodes whose reclaimable space is below a hundredth of their free space. */
+static void print_reclaimable_space(const Sluice__ClusterStatusReply *r)
+{
+    const char *separator = "\n";
+    for (size_t i = 0; i < r->n_nodes; i++) {
+        const Sluice__NodeInfo *n = r->nodes[i];
+        if (n->disk_reclaimable > n->disk_free / 100) {
+            char free_text[32], reclaimable_text[32];
+            printf("%snode %u has %s of free disk space, and can reclaim another %s\n", separator,
+                   n->id, cli_bytes((double)n->disk_free, free_text),
+                   cli_bytes((double)n->disk_reclaimable, reclaimable_text));
+            separator = "";
+        }
+    }
 }
 
 /* Prints nothing if the node is too old to report the voters. */
@@ -158,6 +176,7 @@ static int cluster_status(struct cli *c)
         printf("\n");
         print_nodes(r);
         catch_up_print(r);
+        print_reclaimable_space(r);
         for (size_t i = 0; i < r->n_notes; i++) {
             printf("%s- %s\n", i == 0 ? "\n" : "", r->notes[i]);
         }

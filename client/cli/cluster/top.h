@@ -19,6 +19,7 @@ struct top_node {
     uint32_t id, leaders, replicas;
     int state;              /* Sluice__NodeInfo__State */
     char address[ADDRESS_TEXT_MAX];
+    uint64_t disk_reclaimable;
     bool known;             /* the fields below are; it answered with its metrics */
     uint64_t at_ns;
     double cpu_s, resident, disk_free, put_records, put_bytes, fetch_records, fetch_bytes;

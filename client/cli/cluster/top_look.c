@@ -32,6 +32,7 @@ static void take_nodes(struct cli *c, struct cli_nodes *nodes, const Sluice__Clu
         const Sluice__NodeInfo *info = status->nodes[i];
         struct top_node *n = &out->nodes[out->n_nodes++];
         *n = (struct top_node){.id = info->id, .leaders = info->leaders, .replicas = info->replicas, .state = (int)info->state};
+        n->disk_reclaimable = info->disk_reclaimable;
         snprintf(n->address, sizeof n->address, "%s", info->address);
         for (size_t j = 0; j < nodes->n; j++) {
             if (nodes->v[j].id == info->id) {

@@ -172,7 +172,8 @@ static void heads(struct cli_table *t, const char *const *names)
 
 static void print_nodes(FILE *to, const struct top_look *before, const struct top_look *now)
 {
-    static const char *const names[] = {"NODE", "STATE", "ADDRESS", "CPU %", "RSS", "DISK FREE", "LEADERS", "REPLICAS", "IN/S", "IN MB/S", "OUT/S", "OUT MB/S", "P50 MS", "P99 MS"};
+    static const char *const names[] = {"NODE", "STATE", "ADDRESS", "CPU %", "RSS", "DISK FREE", "LEADERS", "REPLICAS", "IN/S", "IN MB/S", "OUT/S", "OUT MB/S", "P50 MS", "P99 MS",
+                                        "RECLAIMABLE"};
     struct cli_table t = {.columns = ARRAY_LEN(names)};
     heads(&t, names);
     for (size_t i = 0; i < now->n_nodes; i++) {
@@ -190,6 +191,7 @@ static void print_nodes(FILE *to, const struct top_look *before, const struct to
         rate_cells(&t, &l.rates);
         cell(&t, l.p50_ms, 1, "%.2f");
         cell(&t, l.p99_ms, 1, "%.2f");
+        cli_table_cell(&t, "%s", n->known ? cli_bytes((double)n->disk_reclaimable, disk) : "-");
     }
     cli_table_print(&t, to);
 }
@@ -274,6 +276,7 @@ static json_t *node_json(const struct top_look *before, const struct top_node *n
     set(o, "cores", l.cores);
     set(o, "rss_bytes", n->known ? n->resident : -1);
     set(o, "disk_free_bytes", n->known ? n->disk_free : -1);
+    set(o, "disk_reclaimable_bytes", n->known ? (double)n->disk_reclaimable : -1);
     set_rates(o, &l.rates);
     set(o, "put_p50_ms", l.p50_ms);
     set(o, "put_p99_ms", l.p99_ms);

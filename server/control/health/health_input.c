@@ -57,6 +57,14 @@ static uint64_t node_faults(const struct controller *c, uint32_t id, bool leads)
     return fault_if(n->phase == SLUICE__REPORT__PHASE__UNREPORTED, HEALTH_OLD_VERSION) | findings;
 }
 
+static uint64_t notable_reclaimable_bytes(const struct controller *c, uint32_t id)
+{
+    enum { FREE_SPACE_DIVISOR = 10, BYTES_MIN = 1 << 20 };
+    const struct actual_node *n = actual_node(c, id);
+    uint64_t bytes = n != NULL && controller_node_alive(c, id) ? n->journals.reclaimable : 0;
+    return bytes >= BYTES_MIN && bytes >= n->disk_free / FREE_SPACE_DIVISOR ? bytes : 0;
+}
+
 static void gather_settings(struct controller *c, struct health_input *in)
 {
     in->level_held = controller_holds_level(c);
@@ -111,6 +119,7 @@ static void gather_nodes(const struct controller *c, const struct cluster_map *m
             to->faults |= fault_if(to->faults == 0 && n->state == NODE_JOINING, HEALTH_CATCHING_UP);
             to->faults |= fault_if(replacement_is_waiting(c, n->id), HEALTH_DUPLICATE);
             to->faults |= fault_if(has_zones && n->zone[0] == '\0' && !n->lost, HEALTH_NO_ZONE);
+            to->reclaimable = in->has_leader ? notable_reclaimable_bytes(c, n->id) : 0;
         }
     }
     for (unsigned i = 0; in->has_leader && i < in->n_nodes; i++) {

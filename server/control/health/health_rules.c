@@ -241,6 +241,11 @@ static void evaluate_space(const struct health_input *in, struct health_report *
     for (unsigned i = 0; i < in->n_nodes; i++) {
         f->nodes |= add_rebuild(f, &out->node_space, &in->nodes[i].rebuild) ? health_bit(i) : 0;
     }
+    f = &out->findings[HEALTH_RECLAIMABLE];
+    for (unsigned i = 0; i < in->n_nodes; i++) {
+        add_nodes(f, in->nodes[i].reclaimable > 0 ? health_bit(i) : 0);
+        f->bytes = max_u64(f->bytes, in->nodes[i].reclaimable);
+    }
     f = &out->findings[HEALTH_ZONE_SPACE];
     for (unsigned i = 0; in->n_zones > 1 && i < in->n_zones; i++) {
         f->zones |= add_rebuild(f, &out->zone_space, &in->zones[i].rebuild) ? health_bit(i) : 0;

@@ -68,6 +68,7 @@
     X(ADDRESS_UNCONFIRMED, "address_unconfirmed", NOTICE) \
     X(MIGRATION_STALLED, "migration_stalled", NOTICE) \
     X(UNSAFE_GRANTS, "unsafe_grants", NOTICE) \
+    X(RECLAIMABLE, "space_reclaimable", NOTICE) \
     X(LEVEL_HELD, "level_held", NOTICE) \
     X(DRILL, "read_only_copy", NOTICE)
 
@@ -91,6 +92,8 @@ struct health_node {
     unsigned zone;   /* below n_zones, unless that is 0 */
     uint64_t faults; /* 1 << kind, for the kinds that a node reports or suffers on its own */
     uint64_t links;  /* the nodes with a direct link in both directions; includes itself */
+    /* Bytes that it will free by itself; 0 if they are few compared with its free space. */
+    uint64_t reclaimable;
     struct health_rebuild rebuild;
 };
 
@@ -140,7 +143,7 @@ struct health_input {
 struct health_finding {
     bool found, controller;
     uint64_t nodes, zones;
-    uint64_t bytes; /* of the kinds about space: the largest shortage */
+    uint64_t bytes; /* of the kinds about space: the largest amount */
     uint32_t n_shards;
     uint32_t n_lost; /* of the unavailable shards: those that no start of a node brings back */
     const struct health_group *samples[HEALTH_SAMPLES_MAX]; /* the first of the n_shards */

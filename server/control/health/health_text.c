@@ -141,6 +141,10 @@ static const struct {
         {"A stored trust policy or Kafka ACL can apply to callers for whom it was not meant.",
          "Replace the policy, or delete the ACL. Every hour, the controller's leader logs each one "
          "as 'does not work as written'."},
+    [HEALTH_RECLAIMABLE] =
+        {"On $N, up to $B of disk space is occupied by records that were deleted or have moved.",
+         "No action is needed. A node frees this space once its disk is 65% full, and this check "
+         "counts it as free."},
     [HEALTH_LEVEL_HELD] = {"The feature level is held, so an upgrade enables no new features.",
                            "Run 'sluice cluster release' once you no longer need to roll back."},
     [HEALTH_DRILL] = {"This cluster is a read-only copy for a drill. It runs no jobs, and has no "
@@ -250,12 +254,25 @@ static void add_stopped_remedy(struct strbuf *text, const struct health_input *i
     }
 }
 
+static bool all_reclaim_space(const struct health_input *in, uint64_t nodes)
+{
+    for (uint64_t rest = nodes; rest != 0; rest &= rest - 1) {
+        if (in->nodes[__builtin_ctzll(rest)].reclaimable == 0) {
+            return false;
+        }
+    }
+    return nodes != 0;
+}
+
 char *health_text_remedy(const struct health_input *in, enum health_kind kind,
                          const struct health_finding *f)
 {
     struct strbuf text = {0};
     if (kind == HEALTH_UNAVAILABLE && (f->nodes != 0 || f->n_lost > 0)) {
         add_stopped_remedy(&text, in, f);
+    } else if (kind == HEALTH_DISK_FULL && all_reclaim_space(in, f->nodes)) {
+        strbuf_puts(&text, "Wait a few minutes, because the space of deleted and moved records is "
+                           "being freed. Then run this check again.");
     } else {
         strbuf_puts(&text, texts[kind].remedy);
     }

@@ -40,8 +40,10 @@ static void describe_disk(const struct controller *c, const struct actual_node *
         writable = min_u64(writable, a->disk_size - min_u64(a->disk_size, a->journals.segments));
     }
     out->disk_known = a->disk_free != 0 || a->disk_size != 0;
+    writable += a->journals.reclaimable;
     out->available = writable - min_u64(writable, reserve);
-    out->stored = a->journals.segments;
+    out->reclaimable = min_u64(a->journals.reclaimable, out->available);
+    out->stored = a->journals.segments - a->journals.reclaimable;
     out->full = a->disk_full;
 }
 

@@ -156,6 +156,31 @@ static void test_space_counts_only_where_a_node_could_rebuild(void **state)
                                       "3 MiB to rebuild its replicas.");
 }
 
+static bool full_disk_remedy_has(const char *text)
+{
+    health_evaluate(&in, &report);
+    char *remedy = health_text_remedy(&in, HEALTH_DISK_FULL, &report.findings[HEALTH_DISK_FULL]);
+    bool has = strstr(remedy, text) != NULL;
+    free(remedy);
+    return has;
+}
+
+static void test_reclaimable_space_needs_no_new_nodes(void **state)
+{
+    (void)state;
+    make_nodes(4, 0);
+    add_group(0x7);
+    in.nodes[1].reclaimable = 3 << 20;
+    health_evaluate(&in, &report);
+    assert_int_equal(report.status, HEALTH_STATUS(HEALTHY));
+    expect_message(HEALTH_RECLAIMABLE, "On node 2, up to 3 MiB of disk space is occupied by "
+                                       "records that were deleted or have moved.");
+    in.nodes[1].faults = health_bit(HEALTH_DISK_FULL);
+    assert_true(full_disk_remedy_has("Wait"));
+    in.nodes[3].faults = health_bit(HEALTH_DISK_FULL);
+    assert_true(full_disk_remedy_has("add nodes"));
+}
+
 static void test_missing_knowledge_is_unknown(void **state)
 {
     (void)state;
@@ -389,6 +414,7 @@ int main(void)
         cmocka_unit_test(test_a_majority_in_one_zone_is_at_risk),
         cmocka_unit_test(test_a_failed_link_makes_the_third_node_essential),
         cmocka_unit_test(test_space_counts_only_where_a_node_could_rebuild),
+        cmocka_unit_test(test_reclaimable_space_needs_no_new_nodes),
         cmocka_unit_test(test_missing_knowledge_is_unknown),
         cmocka_unit_test(test_the_largest_cluster_has_totals_and_short_lists),
         cmocka_unit_test(test_a_node_that_was_declared_lost_does_not_count),

@@ -25,6 +25,24 @@ static void repair_stops_at_the_fill_limit(void **state)
     assert_int_equal(percent_full(m, 3), 80);
 }
 
+static void a_copy_waits_for_space_that_is_being_reclaimed(void **state)
+{
+    (void)state;
+    struct model *m = new_model("----");
+    add_shard(m, "012", 30 * GIB);
+    add_shard(m, "3", 50 * GIB);
+    set_lost(&m->p.nodes[0]);
+    m->p.nodes[3].reclaimable = 25 * GIB;
+    assert_only_move(plan_of(m), PLANNER_QUEUED, PLANNER_NO_CAUSE);
+    m->p.nodes[3].reclaimable = 14 * GIB;
+    assert_only_move(plan_of(m), PLANNER_START, PLANNER_NO_CAUSE);
+    /* This node is too empty to reclaim anything before the copy has begun. */
+    m->shards[0].bytes = 60 * GIB;
+    m->shards[1].bytes = 20 * GIB;
+    m->p.nodes[3].reclaimable = 18 * GIB;
+    assert_only_move(plan_of(m), PLANNER_START, PLANNER_NO_CAUSE);
+}
+
 static void copies_in_flight_count_with_what_they_have_yet_to_write(void **state)
 {
     (void)state;
@@ -390,6 +408,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(repair_stops_at_the_fill_limit),
+        cmocka_unit_test(a_copy_waits_for_space_that_is_being_reclaimed),
         cmocka_unit_test(copies_in_flight_count_with_what_they_have_yet_to_write),
         cmocka_unit_test(a_node_that_catches_up_keeps_the_space_for_it),
         cmocka_unit_test(the_most_endangered_shard_gets_the_space),

@@ -14,6 +14,7 @@ export interface NodeInfo {
   catch_up_bytes: number;
   catch_up_seconds: number;
   disk_free: number;
+  disk_reclaimable?: number;
   disk_full: boolean;
   lost: boolean;
   voter: boolean;

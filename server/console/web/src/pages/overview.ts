@@ -56,7 +56,9 @@ function evaluateHealth(s: ClusterStatus, check: ClusterCheck | null, stuck: num
   if (s.controller_leader === 0) return describeLocalView(s);
   const failed = checkVerdict(check);
   if (failed) return failed;
-  const low = s.nodes.filter((n) => n.disk_free > 0 && n.disk_free < DISK_LOW);
+  const low = s.nodes.filter(
+    (n) => n.disk_free > 0 && n.disk_free + (n.disk_reclaimable ?? 0) < DISK_LOW,
+  );
   if (low.length > 0)
     return {
       kind: "warn",
@@ -117,6 +119,11 @@ const columns = (s: ClusterStatus, own: number, nodeAction: NodeAction): Column<
   {
     name: "Disk free",
     cell: (n) => (n.disk_full ? tag("full", "bad") : n.disk_free ? bytes(n.disk_free) : "–"),
+    number: true,
+  },
+  {
+    name: "Reclaimable",
+    cell: (n) => (n.disk_reclaimable ? bytes(n.disk_reclaimable) : "–"),
     number: true,
   },
   { name: "Version", cell: (n) => n.version },
