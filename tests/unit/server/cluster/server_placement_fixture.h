@@ -16,6 +16,7 @@ static struct {
     const char *zones; /* a letter for each node, or NULL */
     unsigned level, voters, replace_after_s;
     bool no_rebalance, default_voters;
+    void (*tune)(struct settings *s, unsigned node); /* further settings; may be NULL */
 } setup;
 
 static inline void tune(struct settings *s, unsigned node)
@@ -32,6 +33,9 @@ static inline void tune(struct settings *s, unsigned node)
     s->rebalance = !setup.no_rebalance;
     s->segment_max = 256 << 10;
     s->cache = MIB;
+    if (setup.tune != NULL) {
+        setup.tune(s, node);
+    }
 }
 
 static inline void open_cluster(struct world *w, unsigned nodes)
