@@ -275,6 +275,7 @@ struct group {
     uint64_t elect_at_ms, contact_ms;
     uint64_t leader_commit;                   /* the commit index that a leader sent last */
     uint64_t lag_reported_ms;                 /* when LINK_LAGGING last arrived; 0: never */
+    bool joining;                             /* the leader's last request had LINK_JOINING */
     uint64_t lacks_to, lacks_ms, current_ms;  /* group_track_lag(); lacks_to 0: it has all commits */
     uint64_t transfer_term;                   /* in which a withdrawal last began a transfer */
     unsigned deferrals;                       /* of campaigns, because the node is withdrawn */
@@ -540,6 +541,7 @@ void group_seed_begin(struct group *g, uint64_t first, uint64_t next);
 /* Returns the first offset that an installing replica has not received yet. */
 uint64_t group_seed_position(const struct group *g);
 void group_seed_tick(struct group *g);
+bool group_seed_lacks_space(const struct group *g);
 void group_seed_stop(struct group *g);
 void group_seed_asked(struct group *g, const struct link_message *m);
 void group_seed_data(struct group *g, struct link_message *m);

@@ -362,6 +362,11 @@ static void step(struct group *g)
         }
         return;
     }
+    /* The replica cannot trim until it runs, so it may use half of the reserve file. */
+    const struct journal *j = g->gs->o.journal;
+    if (g->batches != NULL && (journal_crowded(j) || (journal_full(j) && m->writing > 0))) {
+        return; /* the tick tries again */
+    }
     uint32_t node = links_next_up(g->gs->links, m->cursor);
     if (node == 0) {
         end_round(g);

@@ -82,6 +82,9 @@ static bool finds_no_room(const struct group *g, const struct link_message *m)
     if (!has_batches(g, m)) {
         return journal_spent(j);
     }
+    if ((m->flags & LINK_JOINING) != 0) {
+        return !journal_admits_copy(j, m->payload_len, true);
+    }
     /* The last records before a leader takes no more stand in the way of what frees room. */
     return (m->flags & LINK_FULL) != 0 ? journal_crowded(j) : journal_full(j);
 }
@@ -116,6 +119,9 @@ static void receive_append(struct group *g, struct link_message *m)
     }
     if (m->term >= g->raft.current_term) {
         g->leader_commit = max_u64(m->c, m->d);
+        if ((m->flags & LINK_QUIET) == 0) {
+            g->joining = (m->flags & LINK_JOINING) != 0;
+        }
         if ((m->flags & LINK_LAGGING) != 0) {
             g->lag_reported_ms = group_now(g);
         }

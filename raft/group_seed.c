@@ -24,6 +24,7 @@ struct seeder {
     uint64_t at;              /* what lies below was asked for already; 0: not in this round */
     unsigned writing, tries;
     uint64_t writing_bytes;
+    uint64_t refused_bytes; /* what the next batch would take, if there was no space for it */
 };
 
 struct seed_write {
@@ -77,6 +78,17 @@ static uint64_t rank_request(const struct seeder *s)
                          s->asked_to - s->asked);
 }
 
+static bool has_space(const struct group *g, uint64_t bytes)
+{
+    const struct journal *j = g->gs->o.journal;
+    return !journal_full(j) && journal_admits_copy(j, bytes, g->joining);
+}
+
+static bool must_wait_for_space(const struct seeder *s)
+{
+    return !has_space(s->g, s->refused_bytes);
+}
+
 static void step(struct group *g)
 {
     struct seeder *s = g->seeder;
@@ -97,7 +109,7 @@ static void step(struct group *g)
         group_install_seeded(g);
         return;
     }
-    bool full = journal_full(g->gs->o.journal); /* then it is only asked for the oldest that we have: when that is trimmed there, ours can go */
+    bool full = must_wait_for_space(s); /* then it is only asked for the oldest that we have: when that is trimmed there, ours can go */
     from = full ? max_u64(batch_log_first(g->batches), s->skip) : from;
     s->resumes = !full && group_resume_offset(g, max_u64(s->first, s->skip), &from);
     to = s->resumes ? from + 1 : to;
@@ -135,6 +147,11 @@ void group_seed_begin(struct group *g, uint64_t first, uint64_t next)
     seed_queue_admit(g->gs);
 }
 
+bool group_seed_lacks_space(const struct group *g)
+{
+    return g->seeder != NULL && must_wait_for_space(g->seeder);
+}
+
 uint64_t group_seed_position(const struct group *g)
 {
     const struct seeder *s = g->seeder;
@@ -168,7 +185,7 @@ void group_seed_tick(struct group *g)
     }
     if (s->queued.state == SEED_WAITING &&
         (s->source != choose_source(g, s->tries) || s->queued.rank != rank_request(s) ||
-         s->full != journal_full(g->gs->o.journal))) {
+         s->full != must_wait_for_space(s))) {
         seed_queue_cancel(&s->queued);
     }
     step(g);
@@ -256,7 +273,7 @@ static void store_response(struct group *g, const struct link_message *m)
         }
         return;
     }
-    if (journal_full(g->gs->o.journal)) {
+    if (s->full || must_wait_for_space(s)) {
         return;
     }
     const uint8_t *p = m->payload;
@@ -276,6 +293,10 @@ static void store_response(struct group *g, const struct link_message *m)
             return;
         }
         if (h.first_offset >= s->next) {
+            break;
+        }
+        s->refused_bytes = has_space(g, h.total_len) ? 0 : h.total_len;
+        if (s->refused_bytes > 0) {
             break;
         }
         write_batch(g, &h, p);

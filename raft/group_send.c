@@ -252,6 +252,13 @@ static bool link_admits(struct group *g, struct peer *p, uint64_t first, uint64_
            group_flow_admit(g, p, traffic);
 }
 
+/* Returns the flags of LINK_APPEND that describe its receiver. */
+static uint8_t describe_receiver(const struct group *g, const struct peer *p)
+{
+    const struct raft_server *s = group_server(g, p->id, NULL);
+    return (p->lagging ? LINK_LAGGING : 0) | (s != NULL && s->role != RAFT_VOTER ? LINK_JOINING : 0);
+}
+
 /* The fragment of entries first.. of a request: sends it and says where it ended. */
 static uint64_t send_fragment(struct group *g, const struct raft_append_entries *a, uint64_t to, uint64_t first, uint64_t room, struct send_req *req, uint64_t need)
 {
@@ -268,7 +275,7 @@ static uint64_t send_fragment(struct group *g, const struct raft_append_entries 
     struct link_message m = {.type = LINK_APPEND, .flags = group_has_room(g) ? 0 : LINK_FULL, .term = a->term, .a = prev, .b = prev == a->prev_log_index ? a->prev_log_term : e[-1].term,
                              .c = min_u64(a->leader_commit, prev + n), .d = a->leader_commit, .n_entries = n, .payload_len = (uint32_t)bytes};
     struct peer *p = group_peer(g, to);
-    m.flags |= (p->lagging ? LINK_LAGGING : 0) | (g->pacing ? LINK_PACED : 0);
+    m.flags |= describe_receiver(g, p) | (g->pacing ? LINK_PACED : 0);
     if (group_defer_entries(g, p, first, prev + n)) {
         m.flags |= LINK_DEFERRED;
         g->gs->stats.deferred++;
@@ -293,7 +300,7 @@ static uint64_t send_fragment(struct group *g, const struct raft_append_entries 
 static void send_heartbeat(struct group *g, struct peer *p, uint64_t term, uint64_t prev, uint64_t prev_term, uint64_t commit)
 {
     struct link_message m = {.type = LINK_APPEND, .term = term, .a = prev, .b = prev_term, .c = min_u64(commit, prev), .d = commit};
-    m.flags = p->lagging ? LINK_LAGGING : 0;
+    m.flags = describe_receiver(g, p);
     p->commit_told = m.c;
     group_post(g, p->id, &m, g->term_end);
 }

@@ -205,7 +205,7 @@ int fsm_restore(struct raft_fsm *fsm, struct raft_buffer *buf)
 
 void group_make_room(struct group *g, uint64_t first)
 {
-    if (journal_full(g->gs->o.journal)) {
+    if (journal_full(g->gs->o.journal) || group_seed_lacks_space(g)) {
         first = min_u64(first, batch_log_next(g->batches));
         batch_log_trim(g->batches, first);
         group_trim(g, first);

@@ -60,6 +60,9 @@ enum { LINK_LAGGING = 1 };
 enum { LINK_DEFERRED = 2 };
 /* Flag of LINK_APPEND: the entries may wait briefly for a shared flush. Older peers ignore it. */
 enum { LINK_PACED = 4 };
+/* Flag of LINK_APPEND: the receiver has no vote, which its own log may be too short to show. Older
+ * peers ignore it. */
+enum { LINK_JOINING = 8 };
 /* Flag of LINK_APPEND_RESULT: the sender accepts LINK_DEFERRED. Older peers ignore it. */
 enum { LINK_NO_READERS = 1 };
 /* Flags of LINK_ALIVE: the sender has such responses in its queue. Older peers ignore them. */

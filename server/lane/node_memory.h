@@ -11,6 +11,7 @@
 #include "proto/util/atomic_pool.h"
 #include "server/lane/lane.h"
 #include "server/memory_budget.h"
+#include "storage/journal/journal.h"
 
 enum memory_transfer { TRANSFER_UPLOAD, TRANSFER_BACKUP, TRANSFER_RESTORE, TRANSFER_KINDS };
 
@@ -40,6 +41,7 @@ struct node_memory {
 
     /* Shared by the lanes in compaction/disk_claims.c. */
     _Atomic uint64_t claimed_disk_bytes, disk_wanted_until_ms;
+    struct journal_disk_use disk_use;
 };
 
 /* Returns the lane's part of a share. */

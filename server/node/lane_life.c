@@ -216,6 +216,7 @@ static void open_storage(struct lane *l)
         .after_io_error = n->shared.identity.last_end == IDENTITY_IO_ERROR, .io_error = note_io_error, .io_error_arg = l,
         .accept_loss = settings_accept_loss(s, l->number), .test_disable = s->test_disable_journal,
         .lanes = n->shared.n_lanes, .claimed_bytes = &l->node->memory->claimed_disk_bytes,
+        .disk_use = n->shared.n_lanes > 1 ? &n->shared.memory->disk_use : NULL,
         .reserve_at_open = true, .index = true, .index_bytes = lane_memory(l, MEMORY_INDEX)
     };
     memcpy(jo.cluster_id, n->shared.identity.cluster_id, 16);

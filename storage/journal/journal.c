@@ -262,6 +262,7 @@ static void put(struct journal *j, struct journal_append *a, struct jf_dirent *d
     a->end = u->position + JF_BLOCK_HEADER_SIZE + u->body;
     j->end = a->end;
     j->backlog += r->len + JF_RECORD_HEADER_SIZE;
+    space_publish(j, 0);
     a->next = NULL;
     if (u->tail != NULL) {
         u->tail->next = a;

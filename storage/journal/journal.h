@@ -75,6 +75,13 @@ struct journal_append {
     struct journal_append *next;  /* journal's own */
 };
 
+/* What the journals on one disk use of it. Each learns of the others' writes from this, without
+ * waiting for its next check of the free space. */
+struct journal_disk_use {
+    _Atomic uint64_t backlog; /* bytes that are appended and not yet written, roughly */
+    _Atomic uint64_t grown;   /* bytes by which written blocks have ever extended files */
+};
+
 struct journal_options {
     struct env *env;
     const char *dir;              /* created if absent */
@@ -90,6 +97,7 @@ struct journal_options {
     unsigned lanes;               /* journals that share the disk; 0 means 1 */
     /* Optional: the free space that those journals have set aside for copies in progress. */
     _Atomic uint64_t *claimed_bytes;
+    struct journal_disk_use *disk_use; /* shared by a node's lanes; may be NULL */
     bool reserve_at_open;         /* begin the reserve file at once, not with the first tick */
     uint64_t cache_bytes;         /* read cache (storage/journal/cache.h): bound in bytes */
     uint64_t index_bytes;         /* limit on the run cache and the directories in memory; 0: none */
@@ -214,6 +222,10 @@ bool journal_full(const struct journal *j);
 /* Returns the bytes that can be appended before journal_space() turns false. If it already is,
  * returns those before journal_full() turns true. */
 uint64_t journal_headroom(const struct journal *j);
+/* Returns true if `bytes` that another node has may be copied here. A joining replica leaves the
+ * reserve and a quarter more, so that it never causes puts to be refused. A voter may be needed to
+ * commit what frees space, and leaves a quarter of the reserve. */
+bool journal_admits_copy(const struct journal *j, uint64_t bytes, bool joining);
 /* While set, the journal reclaims deleted records as eagerly as it does on a nearly full disk. */
 void journal_want_space(struct journal *j, bool wanted);
 /* True: so little is left that what remains is for entries that free room alone. */

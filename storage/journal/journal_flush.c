@@ -269,6 +269,7 @@ static void unit_done(struct journal *j, struct unit *u)
         witness_later(j);
     }
     j->backlog -= u->payload + u->n * JF_RECORD_HEADER_SIZE;
+    space_publish(j, u->growth);
     struct journal_append *a = u->head;
     unit_retire(j, u);
     while (a != NULL && !j->dead && !j->closed) {
@@ -420,7 +421,7 @@ static void unit_encode(struct journal *j, struct unit *u)
     u->encoded = true;
     j->vouched = u->kind == UNIT_HEADER ? j->vouched : j->durable;
     pool_extend_file(j, u);
-    space_taken(j, u->segment, u->pos + u->length + u->zeros);
+    space_taken(j, u);
 }
 
 void journal_flush(struct journal *j)

@@ -167,6 +167,7 @@ struct unit {
     struct segment *segment;
     uint32_t pos;                 /* in the file */
     uint64_t length;              /* bytes, when closed */
+    uint64_t growth;              /* bytes by which it extends its file */
     uint32_t zeros;               /* bytes written after it, from the last entries of iov */
     uint64_t position;            /* journal position of its start */
     uint64_t body;                /* bytes of records so far */
@@ -310,6 +311,11 @@ struct journal {
     struct journal_traffic traffic;
 
     /* room */
+    struct {
+        uint64_t backlog, grown;  /* this journal's part of o.disk_use */
+        uint64_t others_checked;  /* the others' growth that disk_free includes */
+        uint64_t others_checking; /* and that the running check will include */
+    } use;
     bool space_busy;
     struct segment_job space_job;
     uint64_t disk_free;           /* as of the last look */
@@ -430,8 +436,10 @@ void space_close(struct journal *j);
 void space_look(struct journal *j);                     /* asks how much is free */
 void space_reserve_first(struct journal *j);            /* blocks: enough of the reserve file for a few restarts */
 void space_tick(struct journal *j);                     /* once a second: the same, and the kept file */
-/* A write makes the file of s reach up to `end`. */
-void space_taken(struct journal *j, struct segment *s, uint64_t end);
+/* Charges the bytes by which an encoded unit extends its file. */
+void space_taken(struct journal *j, struct unit *u);
+/* Updates o.disk_use after the backlog has changed. `growth` is that of a unit that is written. */
+void space_publish(struct journal *j, uint64_t growth);
 /* A write found no room: it waits in the queue of units and is repeated. */
 void space_denied(struct journal *j);
 /* So many bytes of copies may be written, which will free more than they take. */

@@ -1,9 +1,12 @@
 /* Disk space accounting of the journal: what may be written as space runs out.
  *
+ *   free > reserve * 5/4 copies for replicas that join
  *   free > reserve       all records are accepted
  *   free > reserve / 2   records that a leader elsewhere has already accepted
  *   less                 state records, and entries that free space: trims, deletions, settings
  *   none                 likewise, while the reserve file (reserve_file.h) lasts; then they wait
+ *
+ * The free space is that of the last check, less what any lane has appended since.
  *
  * A write that fails for lack of space is harmless. It is repeated whole, with the writes after it,
  * once the reserve file has released enough, or else after a delay. The free space that the disk
@@ -24,6 +27,7 @@ enum {
     /* recheck free space after using 1/16 of it, because other writers may be as fast */
     RECHECK_DIVISOR = 16,
     RECHECK_BYTES_MIN = 256 << 10,
+    BACKLOG_STEP = 16 << 10, /* in which it is published, so that small appends write no atomic */
     SEGMENT_SIZE_DIVISOR = 8, /* a new segment takes at most 1/8 of the available space */
     SEGMENT_BYTES_MIN = 1 << 20,
     /* limit on undersized segments: each costs a descriptor and an entry in every manifest */
@@ -50,9 +54,24 @@ static uint64_t saturating_sub(uint64_t a, uint64_t b)
     return a > b ? a - b : 0;
 }
 
+static uint64_t others_grown(const struct journal *j)
+{
+    return j->o.disk_use != NULL ? j->o.disk_use->grown - j->use.grown : 0;
+}
+
+static uint64_t others_backlog(const struct journal *j)
+{
+    return j->o.disk_use != NULL ? j->o.disk_use->backlog - j->use.backlog : 0;
+}
+
+static uint64_t grown_since_check(const struct journal *j)
+{
+    return j->grown + others_grown(j) - j->use.others_checked;
+}
+
 static uint64_t free_now(const struct journal *j)
 {
-    return j->denied ? 0 : saturating_sub(j->disk_free, j->grown);
+    return j->denied ? 0 : saturating_sub(j->disk_free, grown_since_check(j) + others_backlog(j));
 }
 
 /* Returns the unused bytes already allocated to the active and the spare segment. */
@@ -113,6 +132,12 @@ bool journal_spent(const struct journal *j)
 uint64_t journal_headroom(const struct journal *j)
 {
     return saturating_sub(available_bytes(j), journal_space(j) ? j->o.reserve : j->o.reserve / 2);
+}
+
+bool journal_admits_copy(const struct journal *j, uint64_t bytes, bool joining)
+{
+    return joining ? journal_space(j) && journal_headroom(j) > j->o.reserve / 4 + bytes
+                   : space_for_copies(j, bytes);
 }
 
 void journal_want_space(struct journal *j, bool wanted)
@@ -246,6 +271,7 @@ static void check_space_done(struct env_job *job)
         /* Bytes written during the check may or may not be included in its result, so they stay
          * charged until the next check. */
         j->grown -= min_u64(j->grown, s->written);
+        j->use.others_checked = j->use.others_checking;
     }
     journal_unref(j);
 }
@@ -259,22 +285,37 @@ void space_look(struct journal *j)
     j->refs++;
     j->space_job.journal = j;
     j->space_job.written = j->grown;
+    for (const struct unit *u = j->head; u != NULL && u->encoded; u = u->next) {
+        j->space_job.written = saturating_sub(j->space_job.written, u->growth);
+    }
+    j->use.others_checking = others_grown(j);
     snprintf(j->space_job.from, sizeof j->space_job.from, "%s", j->dir);
     segment_path(j, j->space_job.to, "seg", j->active->number); /* any existing file will do */
     env_job_submit(j->env, ENV_QUEUE_BULK, &j->space_job.job, check_space_work, check_space_done);
 }
 
-void space_taken(struct journal *j, struct segment *s, uint64_t end)
+void space_taken(struct journal *j, struct unit *u)
 {
-    if (end <= s->allocated) {
-        return;
-    }
-    j->grown += end - s->allocated;
-    s->allocated = end;
-    if (!j->blocking &&
-        j->grown >= max_u64(saturating_sub(j->disk_free, j->o.reserve) / RECHECK_DIVISOR,
-                            RECHECK_BYTES_MIN)) {
+    uint64_t step = saturating_sub(j->disk_free, j->o.reserve) / RECHECK_DIVISOR;
+    u->growth = saturating_sub(u->pos + u->length + u->zeros, u->segment->allocated);
+    u->segment->allocated += u->growth;
+    j->grown += u->growth;
+    if (!j->blocking && grown_since_check(j) >= max_u64(step, RECHECK_BYTES_MIN)) {
         space_look(j);
+    }
+}
+
+void space_publish(struct journal *j, uint64_t growth)
+{
+    struct journal_disk_use *all = j->o.disk_use;
+    uint64_t backlog = j->backlog / BACKLOG_STEP * BACKLOG_STEP;
+    if (all != NULL && growth > 0) {
+        all->grown += growth;
+        j->use.grown += growth;
+    }
+    if (all != NULL && backlog != j->use.backlog) {
+        all->backlog += backlog - j->use.backlog;
+        j->use.backlog = backlog;
     }
 }
 
@@ -327,12 +368,16 @@ static void resize_reserve_file(struct journal *j, uint64_t release, uint64_t ad
 
 static void refill_reserve_file(struct journal *j)
 {
-    /* leave half for other writers */
+    /* Half is left for other writers. The files of many lanes can be larger than the reserve, and
+     * must not take it from the first lane, which has the controller's log. */
+    uint64_t taken = grown_since_check(j) + others_backlog(j);
+    taken += j->o.lane > 0 && !j->denied ? j->backlog + j->o.reserve / 2 : 0;
     uint64_t missing = saturating_sub(reserve_file_target(j), j->kept),
-             share = saturating_sub(j->disk_free, j->grown) / 2;
+             share = saturating_sub(j->disk_free, taken) / 2;
     uint64_t add = min_u64(min_u64(missing, RESERVE_FILE_STEP), share) / JF_ALIGN * JF_ALIGN;
     if (add > 0 && !j->kept_busy && !j->hungry && (j->served || j->denied)) {
         resize_reserve_file(j, 0, add);
+        space_publish(j, add);
     }
 }
 
