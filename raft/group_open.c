@@ -482,6 +482,9 @@ void group_close(struct group *g, bool remove, void (*done)(void *arg), void *ar
     sluice_assert(g->state != GROUP_CLOSING && g->state != GROUP_CLOSED);
     group_enter(g);
     g->remove = remove;
+    if (remove) {
+        journal_expect_freeing(g->gs->o.journal);
+    }
     g->close_done = done;
     g->close_arg = arg;
     g->elect_at_ms = 0;
@@ -520,6 +523,7 @@ void group_maybe_closed(struct group *g)
     }
     if (g->remove) {
         env_point(g->gs->o.env, POINT_GROUP_REMOVE);
+        journal_expect_freeing(g->gs->o.journal);
         group_write_state(g, (struct journal_record){.kind = JOURNAL_GROUP, .a = g->raft_id, .b = 1}, NULL, 0, removed_written);
         return;
     }

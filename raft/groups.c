@@ -444,7 +444,9 @@ static void on_needs(void *arg, uint64_t id, struct journal_needs *out)
     const struct group *g = groups_find_near(gs, id, &gs->needs_cursor);
     if (g != NULL) {
         out->entry_needed = g->snap_durable + 1;
-        out->offset_needed = g->trim_durable;
+        /* The record of a removal may be waiting for space. The log stays until it is durable, so
+         * that a replica that a crash revives can vote. It treats the batches as damaged. */
+        out->offset_needed = g->remove && journal_spent(gs->o.journal) ? UINT64_MAX : g->trim_durable;
         return;
     }
     out->removed = groups_is_removed(gs, id);

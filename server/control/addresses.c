@@ -195,3 +195,20 @@ bool addresses_fit_level(const struct controller *c, unsigned level, char err[ER
     }
     return fits;
 }
+
+static bool is_numeric_host(const char *host)
+{
+    return strchr(host, ':') != NULL || strspn(host, "0123456789.") == strlen(host);
+}
+
+/* A node that the setting `cluster` does not list was added under an address that another party
+ * gave. If that address is numeric, the one on which the node listens now is newer. */
+const char *controller_own_address(const struct controller *c)
+{
+    const struct map_node *own = c->map != NULL ? cluster_map_node(c->map, c->self) : NULL;
+    struct address here;
+    bool better = c->listed[0] == '\0' && own != NULL && is_numeric_host(own->host) &&
+                  address_parse(c->settings->listen, &here) && is_numeric_host(here.host) &&
+                  strcmp(here.host, "0.0.0.0") != 0 && strcmp(here.host, "::") != 0;
+    return better ? c->settings->listen : c->listed;
+}

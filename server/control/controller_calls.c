@@ -10,6 +10,7 @@
 #include "server/control/config/config.h"
 #include "server/control/controller_impl.h"
 #include "server/control/controller_pools.h"
+#include "server/control/full_nodes.h"
 #include "server/control/health/health.h"
 #include "server/control/health/node_verdicts.h"
 #include "server/control/iam/iam.h"
@@ -495,6 +496,10 @@ static void take_report(struct controller *c, uint64_t correlation, const void *
     bool want_complete = false;
     int code = m == NULL ? SLUICE_E_PROTOCOL : reports_take(c, m, &want_complete);
     uint32_t node = m != NULL ? m->node : 0;
+    Sluice__ReportReply r = SLUICE__REPORT_REPLY__INIT;
+    if (code == SLUICE_E_OK) {
+        full_nodes_fill_reply(c, m, &r);
+    }
     if (m != NULL) {
         sluice__report__free_unpacked(m, NULL);
     }
@@ -502,7 +507,6 @@ static void take_report(struct controller *c, uint64_t correlation, const void *
         answer_error(correlation, code, reply, arg);
         return;
     }
-    Sluice__ReportReply r = SLUICE__REPORT_REPLY__INIT;
     r.map_version = c->map != NULL ? c->map->version : 0;
     r.want_complete = want_complete;
     controller_leaders_fill(c, &r);
@@ -511,6 +515,7 @@ static void take_report(struct controller *c, uint64_t correlation, const void *
     struct config_check check;
     r.config = config_check_node(c, node, &check);
     answer_simple(FRAME_REPORT_REPLY, correlation, &r, reply, arg);
+    free(r.removed);
 }
 
 /* An order of the controller's leader for a group that this node leads. */

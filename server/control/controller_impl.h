@@ -388,7 +388,7 @@ struct rights call_rights(const struct call *call); /* the current policies and 
 struct caller_message;
 void call_tell_caller(const struct call *call, Sluice__Forward *m, struct caller_message *who); /* points into the call */
 
-/* controller_reports.c: returns the host:port at which others reach this node, or "" if unknown. */
+/* addresses.c: returns the host:port at which others reach this node, or "" if unknown. */
 const char *controller_own_address(const struct controller *c);
 
 /* controller_leaders.c */

@@ -8,6 +8,7 @@
 #include "server/control/addresses.h"
 #include "server/control/config/config.h"
 #include "server/control/formation/formation.h"
+#include "server/control/full_nodes.h"
 #include "server/control/health/leader_change.h"
 #include "server/control/health/node_verdicts.h"
 #include "server/control/placement/node_history.h"
@@ -179,20 +180,6 @@ static void add_replica(struct report *x, const struct replica_status *r)
     x->list[x->message.n_replicas++] = m;
 }
 
-static bool is_number(const char *host) { return strchr(host, ':') != NULL || strspn(host, "0123456789.") == strlen(host); }
-
-/* Where others reach this node, for the map: as the setting `cluster` has it. A node that is not listed was added by an address that somebody else gave: if that is a number, the one that it listens on
- * today is newer. "": it does not know. */
-const char *controller_own_address(const struct controller *c)
-{
-    const struct map_node *own = c->map != NULL ? cluster_map_node(c->map, c->self) : NULL;
-    struct address here;
-    bool better = c->listed[0] == '\0' && own != NULL && is_number(own->host) &&
-                  address_parse(c->settings->listen, &here) && is_number(here.host)
-                  && strcmp(here.host, "0.0.0.0") != 0 && strcmp(here.host, "::") != 0;
-    return better ? c->settings->listen : c->listed;
-}
-
 /* Adds the group's replica if it differs from what was told, and remembers it as told. */
 static void add_if_changed(struct controller *c, struct report *x, uint64_t group)
 {
@@ -289,6 +276,7 @@ static void build(struct controller *c, struct report *x, bool complete)
     verdicts_fill_report(c, m, &x->peers);
     m->flush_ms = c->o.flush_ms(c->o.arg);
     m->disk_full = c->o.disk_full(c->o.arg);
+    full_nodes_fill_report(c, m);
     m->keys_closed = c->keys_told_closed;
     m->address = (char *)s->listen;
     m->reach = (char *)(uintptr_t)controller_own_address(c);
@@ -319,6 +307,7 @@ static void drop_report(struct report *x)
     free(x->progress);
     free(x->progress_list);
     free(x->heats);
+    free(x->message.held);
 }
 
 static void on_report(void *arg, int code, uint8_t kind, const void *message, size_t len)
@@ -337,6 +326,7 @@ static void on_report(void *arg, int code, uint8_t kind, const void *message, si
         c->current_from = c->current_from != 0 ? c->current_from : r->map_version;
         controller_leaders_receive(c, r);
         verdicts_accept(c, r->verdict);
+        full_nodes_receive_reply(c, r);
         if (r->config != NULL && c->o.config_checked != NULL) {
             c->o.config_checked(c->o.arg, r->config);
         }

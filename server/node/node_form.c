@@ -132,6 +132,9 @@ static void order_here(struct lane *l, void *arg)
         case SLUICE__REPLICA_ORDER__KIND__CONTINUE_ALONE:
             order_done(o, replica_order_continue_alone(l, g, o->raft_id));
             return;
+        case SLUICE__REPLICA_ORDER__KIND__DELETE:
+            order_done(o, replica_order_delete(l, o->group, o->raft_id));
+            return;
         default: rc = SLUICE_E_NOT_SUPPORTED; break;
         }
     }

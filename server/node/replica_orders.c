@@ -6,6 +6,8 @@
 #include "proto/base.h"
 #include "proto/error.h"
 #include "raft/group_voters.h"
+#include "server/node/lane_lifecycle.h"
+#include "server/shard/shard.h"
 #include "server/state/cluster_map.h"
 
 int replica_order_change(struct lane *l, struct group *g, enum group_change_kind kind,
@@ -22,6 +24,16 @@ int replica_order_change(struct lane *l, struct group *g, enum group_change_kind
 int replica_order_deny_voter(const struct group *g, uint64_t argument)
 {
     return group_raft_id(g) == argument && group_denies_vote(g) ? SLUICE_E_OK : SLUICE_E_CONFLICT;
+}
+
+int replica_order_delete(struct lane *l, uint64_t group, uint64_t raft_id)
+{
+    struct shard *s = shard_find(l, group);
+    if (s == NULL || s->raft_id != raft_id || s->phase != SHARD_RUNNING || l->stopping) {
+        return SLUICE_E_NOT_FOUND;
+    }
+    lane_remove_replica(s);
+    return SLUICE_E_OK;
 }
 
 static const struct map_replica *find_replica(const struct map_shard *s, uint64_t raft_id)

@@ -226,6 +226,8 @@ uint64_t journal_headroom(const struct journal *j);
  * reserve and a quarter more, so that it never causes puts to be refused. A voter may be needed to
  * commit what frees space, and leaves a quarter of the reserve. */
 bool journal_admits_copy(const struct journal *j, uint64_t bytes, bool joining);
+/* Announces writes that free space, such as a group's removal. They may use all of the reserve file. */
+void journal_expect_freeing(struct journal *j);
 /* While set, the journal reclaims deleted records as eagerly as it does on a nearly full disk. */
 void journal_want_space(struct journal *j, bool wanted);
 /* True: so little is left that what remains is for entries that free room alone. */

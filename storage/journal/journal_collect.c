@@ -157,6 +157,9 @@ static void segment_free(struct journal *j, struct segment *s)
     }
     env_point(j->env, POINT_FREE_BEGIN);
     s->state = SEGMENT_FREEING;
+    if (journal_spent(j)) {
+        journal_expect_freeing(j);
+    }
     s->free_append = (struct journal_append){.record = {.kind = (enum journal_kind)JF_KIND_FREE, .a = s->number, .b = s->salt}, .done = freed};
     journal_put_own(j, &s->free_append);
 }

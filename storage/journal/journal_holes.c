@@ -12,7 +12,9 @@
  *
  * Dead data stays dead across crashes, because needs, state records and truncates count here only
  * once they are durable. So nothing has to be written first, for which there might be no space. A
- * punched file is eventually deleted, never reused. */
+ * punched file is eventually deleted, never reused.
+ *
+ * A segment whose free record waits for space is punched too. */
 #include <stdlib.h>
 
 #include "storage/journal/journal_index_impl.h"
@@ -36,6 +38,7 @@ struct punch {
     uint64_t dead; /* bytes of the dead entries and batches, counted as in segment_group */
     bool paced;    /* the next one follows after a rest, and not only with the next tick */
     uint64_t began_ns;
+    uint64_t may_release; /* of the reserve file */
     int status;
 };
 
@@ -230,7 +233,7 @@ static void finish_punch(struct punch *p)
 static bool punch_can_continue(const struct punch *p)
 {
     return p->status == 0 && !p->journal->closed && !p->journal->dead &&
-           p->segment->state == SEGMENT_SEALED;
+           p->segment->state != SEGMENT_FREE;
 }
 
 static void submit_job(struct punch *p, env_job_work work, env_job_cb done)
@@ -300,10 +303,11 @@ static void note_work(struct env_job *job)
     int e = extend_for_note(env, s->file, s->size + 2 * len);
     e = e == 0 && h.round > 1 ? env_file_sync(env, s->file) : e;
     e = e == 0 ? env_file_pwrite(env, s->file, buf, len, jf_holes_pos(s->size, h.round)) : e;
-    if (is_no_space(e)) {
+    if (is_no_space(e) && p->may_release > 0) {
         char path[JOURNAL_PATH_MAX];
         kept_path(p->journal, path);
-        p->kept = reserve_file_release(env, path, len + RESERVE_MARGIN_BYTES);
+        p->kept =
+            reserve_file_release(env, path, min_u64(len + RESERVE_MARGIN_BYTES, p->may_release));
         e = env_file_pwrite(env, s->file, buf, len, jf_holes_pos(s->size, h.round));
     }
     p->status = e == 0 ? env_file_sync(env, s->file) : e;
@@ -385,7 +389,7 @@ static void scan_done(struct env_job *job)
     uint64_t holes = found ? holes_bytes(p->holes) : 0;
     bool worthwhile = reclaim_note_survey(s, found ? p->dead : 0, holes);
     if (space_needs_holes(p->journal, 0)) {
-        s->holes_seen = max_u64(s->live_seen, 1);
+        s->holes_seen = s->state == SEGMENT_FREEING ? 1 : max_u64(s->live_seen, 1);
         worthwhile |= holes >= s->punched + (s->tail - s->punched) / MIN_GAIN_DIVISOR;
     }
     if (found && worthwhile) {
@@ -409,6 +413,9 @@ static uint64_t reclaimable_bytes(const struct journal *j, const struct segment 
     bool awaits_packing = s->dead.has_unpacked_copies && s->live_seen == s->record_bytes;
     if (s->packed != NULL || pack_is_busy(j, s) || awaits_packing) {
         return 0;
+    }
+    if (s->state == SEGMENT_FREEING && space_is_awaited(j) && s->number < j->durable_segment) {
+        return s->holes_seen != 1 && !s->gaps && !s->damaged ? taken : 0;
     }
     bool scanned_before = s->holes_seen != 0 && s->live_seen + part > s->holes_seen;
     return settled && !scanned_before && !s->gaps && !s->damaged && taken > alive + part
@@ -447,6 +454,7 @@ void holes_make(struct journal *j)
     p->kept = UINT64_MAX;
     p->paced = j->reclaim.surveying;
     p->began_ns = env_now_ns(j->env);
+    p->may_release = space_for_hole_note(j);
     if (best->footer_pos == 0) {
         p->n_dir = best->n_dir;
         p->dir = memcpy(xmalloc((best->n_dir + 1) * sizeof *p->dir), best->dir,

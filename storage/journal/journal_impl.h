@@ -327,6 +327,7 @@ struct journal {
     struct segment_job kept_job;
     bool hungry;                  /* a write found no room: nothing more is written before it was repeated */
     bool denied;                  /* that happened, and the kept file is not whole again: the disk has less than it tells */
+    unsigned freeing_ticks;       /* not 0: a group or segment is being freed, or recently was */
     bool space_wanted;            /* see journal_want_space() */
     struct env_timer hunger_timer; /* the next attempt */
 
@@ -460,6 +461,11 @@ bool space_for_packing(const struct journal *j, uint64_t bytes);
 uint64_t space_segment_size(const struct journal *j);
 /* The disk itself has less than it should: what is freed goes to it. */
 bool space_is_short(const struct journal *j);
+/* Returns true if the oldest pending write has failed for lack of space. */
+bool space_is_awaited(const struct journal *j);
+/* Return the bytes of the reserve file that a new file, or the note of holes, may use. */
+uint64_t space_for_file(const struct journal *j);
+uint64_t space_for_hole_note(const struct journal *j);
 void kept_path(const struct journal *j, char path[JOURNAL_PATH_MAX]);
 
 /* journal_segment.c */

@@ -248,9 +248,13 @@ static int spare_from_kept(struct segment_job *s)
     if (have == 0) {
         return -ENOSPC;
     }
-    s->kept = have > 2 * JF_DATA ? reserve_file_release(env, s->from, JF_DATA) : have;
+    s->kept = min_u64(have, s->written) > 2 * JF_DATA ? reserve_file_release(env, s->from, JF_DATA) : have;
     int rc = env_file_open(env, s->to, ENV_OPEN_READ | ENV_OPEN_WRITE | ENV_OPEN_CREATE, &s->file);
-    if (is_no_space(rc) && env_rename(env, s->from, s->to) == 0) {
+    /* If another program takes every free byte, the file's end is needed to free space later. */
+    uint64_t free_bytes = 0;
+    bool lacks_inode = is_no_space(rc) && env_disk_free(env, s->journal->dir, &free_bytes) == 0 &&
+                       free_bytes > 0;
+    if (lacks_inode && env_rename(env, s->from, s->to) == 0) {
         s->size = s->kept;
         s->kept = 0;
         rc = env_file_open(env, s->to, ENV_OPEN_READ | ENV_OPEN_WRITE, &s->file);
@@ -290,6 +294,7 @@ static void spare_start(struct journal *j, uint64_t number)
     s->number = number;
     s->file = NULL;
     s->kept = j->kept;
+    s->written = space_for_file(j);
     pool_take(j, s);
     uint64_t want = space_segment_size(j);
     s->step = want < j->planned_size && want < s->size / 2 ? want : s->size;

@@ -5,6 +5,7 @@
  *   free > reserve / 2   records that a leader elsewhere has already accepted
  *   less                 state records, and entries that free space: trims, deletions, settings
  *   none                 likewise, while the reserve file (reserve_file.h) lasts; then they wait
+ *   its last eighth      removals of groups, free records and the notes of holes
  *
  * The free space is that of the last check, less what any lane has appended since.
  *
@@ -22,12 +23,14 @@ enum {
     RELEASE_MARGIN_BYTES = 16 << 10,
     /* size limit of the reserve file: a few hundred flushes of small entries */
     RESERVE_FILE_MAX = 4 << 20,
+    RESERVE_FILE_END_DIVISOR = 8,
+    FREEING_TICKS = 60,             /* for the holes that follow a removal */
     RESERVE_FILE_FIRST = 256 << 10, /* written before the journal serves */
     RESERVE_FILE_STEP = 1 << 20,    /* growth of the reserve file per second */
     /* recheck free space after using 1/16 of it, because other writers may be as fast */
     RECHECK_DIVISOR = 16,
     RECHECK_BYTES_MIN = 256 << 10,
-    BACKLOG_STEP = 16 << 10, /* in which it is published, so that small appends write no atomic */
+    BACKLOG_STEP = 16 << 10,  /* in which it is published, so that small appends write no atomic */
     SEGMENT_SIZE_DIVISOR = 8, /* a new segment takes at most 1/8 of the available space */
     SEGMENT_BYTES_MIN = 1 << 20,
     /* limit on undersized segments: each costs a descriptor and an entry in every manifest */
@@ -92,11 +95,22 @@ static uint64_t reserve_file_target(const struct journal *j)
     return min_u64(RESERVE_FILE_MAX, j->o.reserve / 4);
 }
 
+/* Returns the part of the reserve file that only writes which free space may use. */
+static uint64_t reserve_file_end(const struct journal *j)
+{
+    return reserve_file_target(j) / RESERVE_FILE_END_DIVISOR;
+}
+
 /* Returns true if appends are waiting for a segment whose file could not be created. */
 static bool waits_for_file(const struct journal *j)
 {
     return j->head != NULL && j->head->kind == UNIT_HEADER && j->head->segment->file == NULL &&
            j->spare_short;
+}
+
+bool space_is_awaited(const struct journal *j)
+{
+    return j->hungry || (j->head != NULL && j->head->anew) || waits_for_file(j);
 }
 
 struct journal_disk journal_disk(const struct journal *j)
@@ -107,7 +121,7 @@ struct journal_disk journal_disk(const struct journal *j)
 bool journal_awaits_disk(const struct journal *j, uint64_t *flushes)
 {
     *flushes = j->stats.flushes;
-    return j->head != NULL && !j->head->anew && !j->hungry && !waits_for_file(j);
+    return j->head != NULL && !space_is_awaited(j);
 }
 
 bool journal_space(const struct journal *j)
@@ -125,8 +139,8 @@ bool journal_crowded(const struct journal *j)
 }
 bool journal_spent(const struct journal *j)
 {
-    return j->kept == 0 &&
-           (j->hungry || waits_for_file(j) || available_bytes(j) + preallocated_bytes(j) == 0);
+    return j->kept <= reserve_file_end(j) &&
+           (space_is_awaited(j) || available_bytes(j) + preallocated_bytes(j) == 0);
 }
 
 uint64_t journal_headroom(const struct journal *j)
@@ -138,6 +152,11 @@ bool journal_admits_copy(const struct journal *j, uint64_t bytes, bool joining)
 {
     return joining ? journal_space(j) && journal_headroom(j) > j->o.reserve / 4 + bytes
                    : space_for_copies(j, bytes);
+}
+
+void journal_expect_freeing(struct journal *j)
+{
+    j->freeing_ticks = FREEING_TICKS;
 }
 
 void journal_want_space(struct journal *j, bool wanted)
@@ -175,6 +194,16 @@ uint64_t space_for_index(const struct journal *j)
 bool space_for_packing(const struct journal *j, uint64_t bytes)
 {
     return free_now(j) > j->o.reserve / 8 + bytes;
+}
+
+uint64_t space_for_file(const struct journal *j)
+{
+    return saturating_sub(j->kept, j->freeing_ticks > 0 || !j->served ? 0 : reserve_file_end(j));
+}
+
+uint64_t space_for_hole_note(const struct journal *j)
+{
+    return saturating_sub(j->kept, j->freeing_ticks > 0 ? 0 : reserve_file_end(j) / 2);
 }
 
 bool space_needs_holes(const struct journal *j, uint64_t bytes)
@@ -392,13 +421,25 @@ static uint64_t unwritten_bytes(const struct journal *j)
     return n;
 }
 
+/* Returns the bytes that the reserve file may release for the write that has failed. Its end is
+ * kept from pending writes that would use it up before the record that frees space is written. */
+static uint64_t releasable_bytes(const struct journal *j)
+{
+    uint64_t needed = unwritten_bytes(j);
+    if (!j->served || (j->freeing_ticks > 0 && needed + j->backlog <= j->kept / 2)) {
+        return min_u64(needed, j->kept);
+    }
+    return min_u64(needed, saturating_sub(j->kept, reserve_file_end(j)));
+}
+
 static void request_space(struct journal *j)
 {
     if (j->in_flight > 0 || j->kept_busy || j->closed || j->dead) {
         return; /* called again when that operation ends */
     }
-    if (j->kept > 0) {
-        resize_reserve_file(j, unwritten_bytes(j), 0);
+    uint64_t release = releasable_bytes(j);
+    if (release > 0) {
+        resize_reserve_file(j, release, 0);
     } else {
         env_timer_start_ms(&j->hunger_timer, NO_SPACE_RETRY_MS);
     }
@@ -459,5 +500,6 @@ void space_tick(struct journal *j)
 {
     space_look(j);
     refill_reserve_file(j);
+    j->freeing_ticks -= j->freeing_ticks > 0 && !space_is_awaited(j);
     j->denied = j->denied && (j->hungry || reserve_file_target(j) > 0);
 }
