@@ -118,6 +118,8 @@ struct actual_group {
         uint64_t raft_id, bytes, match_index; /* of the joining replica */
         uint64_t progress_ms;                 /* when one of them last changed */
         uint64_t avoid, avoid_until_ms;       /* indexes of the nodes to which a copy failed */
+        uint64_t capacity;                    /* of the target, when the copy started */
+        uint8_t overruns;                     /* copies that outgrew the space planned for them */
         uint8_t reason;                       /* enum planner_reason, plus 1; 0: unknown */
     } copy;
     /* work in progress */

@@ -79,6 +79,7 @@ struct planner_shard {
     uint64_t attached;  /* bytes of the shards that it anchors; set by planner_prepare() */
     uint64_t bytes;     /* of one replica, on local disk */
     uint64_t copied;    /* bytes that the joining replica on `copying` has already */
+    uint64_t excess;    /* bytes that a copy may take beyond `bytes`, since an earlier one did */
     uint64_t avoid;     /* the nodes to which a copy of this shard failed recently */
     uint32_t stream;    /* identifies the stream; a stream's shards must be adjacent */
     uint32_t load;      /* KiB/s written during about the last minute; balances leaders */

@@ -251,7 +251,8 @@ static void consider_source(struct replica_search *x, uint32_t shard, uint64_t h
         struct planner_cost cost = planner_cost_to_add(&x->scale, &x->levels[to], s);
         double net = budget - planner_sum(cost);
         if (is_competitive(x, net) && (p->nodes[to].unreachable & others) == 0 &&
-            planner_admits(p, (unsigned)to, p->totals[to].attached + planner_unit_bytes(s),
+            planner_admits(p, (unsigned)to,
+                           p->totals[to].attached + planner_unit_bytes(s) + s->excess,
                            PLANNER_FILL_LIMIT)) {
             const struct planner_move move = {.shard = shard,
                                               .from = (uint8_t)from,

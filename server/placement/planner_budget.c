@@ -14,7 +14,7 @@ uint32_t planner_copy_cost_mib(uint64_t bytes)
 
 static uint64_t worst_case_bytes(const struct planner_shard *s, unsigned to)
 {
-    return planner_bytes_to_copy(s, to) + s->bytes / 2 + UNREPORTED_BYTES;
+    return planner_bytes_to_copy(s, to) + max_u64(s->bytes / 2, s->excess) + UNREPORTED_BYTES;
 }
 
 static uint32_t budget_limit_mib(const struct planner_cluster *p, const struct planner_move *move)

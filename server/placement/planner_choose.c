@@ -74,10 +74,11 @@ unsigned planner_find_target(const struct planner_cluster *p, const struct plann
 {
     struct best_node best = {.node = PLANNER_NONE};
     uint64_t before = nodes_before_turn(p, planner_turn(p, search->shard->group, p->n_nodes));
+    uint64_t bytes = search->shard->bytes + search->shard->excess;
     uint64_t parts[] = {search->candidates & ~before, search->candidates & before};
     for (size_t i = 0; i < ARRAY_LEN(parts); i++) {
         FOR_EACH_NODE(node, parts[i]) {
-            if (planner_admits(p, (unsigned)node, search->shard->bytes, search->fill_limit)) {
+            if (planner_admits(p, (unsigned)node, bytes, search->fill_limit)) {
                 const struct node_rank rank = {.apart = separates_unit(p, search, (unsigned)node)};
                 consider_node(p, search, (unsigned)node, rank, &best);
             }

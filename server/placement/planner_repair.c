@@ -157,7 +157,8 @@ static enum planner_cause find_obstacle(const struct planner_cluster *p,
                                         const struct planner_replica *joining)
 {
     const struct planner_node *target = &p->nodes[joining->node];
-    if (target->up && (target->full || !planner_fits(p, joining->node, 0, PLANNER_FILL_CANCEL))) {
+    /* A node whose full disk has stalled it is not up, and only a cancellation relieves it. */
+    if (target->full || (target->up && !planner_fits(p, joining->node, 0, PLANNER_FILL_CANCEL))) {
         return PLANNER_TARGET_FULL;
     }
     return target->draining  ? PLANNER_TARGET_DRAINS

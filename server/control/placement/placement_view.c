@@ -204,6 +204,7 @@ void placement_view_shard(const struct controller *c, const struct planner_clust
     }
     uint64_t now = controller_now(c);
     out->bytes = a->bytes;
+    out->excess = (a->bytes << a->copy.overruns) - a->bytes;
     out->size_known |= a->size_known;
     out->led = group_led(c, a);
     out->sender = (uint8_t)planner_find_node(p, a->leader);

@@ -9,6 +9,7 @@
 
 enum {
     LARGE_COPY_PERCENT = 5,
+    OVERRUNS_MAX = 3,     /* the journal's headers cannot make a copy eight times as large */
     QUIET_PLAN_MS = 1000, /* at least, between plans while nothing moves */
     AVOID_MS = 300000     /* a shard is not copied again to a node where that failed */
 };
@@ -101,6 +102,7 @@ void moves_start(struct controller *c, const struct planner_cluster *p,
     struct actual_group *a = actual_group(c, s->group);
     if (a != NULL) {
         a->copy.reason = (uint8_t)(move->reason + 1);
+        a->copy.capacity = p->totals[move->to].capacity;
     }
     if (from == 0) {
         log_info(c->o.log, "adding a replica", "stream=%s shard=%u to=%u", s->stream->name,
@@ -114,6 +116,16 @@ void moves_start(struct controller *c, const struct planner_cluster *p,
                                        .to = e.to_node,
                                        .reason = move->reason};
     stream_event_record(&c->rec.events, c->o.log, s->stream, &event);
+}
+
+/* Returns true if a copy has taken more of its target than its shard's size accounts for. The
+ * capacity shrinks instead if another program has filled the disk. */
+static bool has_overrun(const struct planner_cluster *p, const struct actual_group *a, unsigned to)
+{
+    const struct planner_total *total = &p->totals[to];
+    uint64_t margin = total->capacity / 100 * LARGE_COPY_PERCENT;
+    uint64_t copied = total->bytes - min_u64(total->bytes, total->incoming);
+    return total->capacity + margin >= a->copy.capacity && p->nodes[to].stored > copied + margin;
 }
 
 /* DROP keeps the replica until the group has removed it, so it is safe even if an order is making
@@ -145,6 +157,9 @@ static void cancel_move(struct controller *c, const struct planner_cluster *p,
     /* A copy that has itself filled the target was underestimated, and would fill it again. */
     bool too_large = move->cause == PLANNER_TARGET_FULL &&
                      a->copy.bytes > p->totals[move->to].capacity / 100 * LARGE_COPY_PERCENT;
+    if (too_large && a->copy.overruns < OVERRUNS_MAX && has_overrun(p, a, move->to)) {
+        a->copy.overruns++;
+    }
     if (move->cause == PLANNER_NO_PROGRESS || too_large) {
         a->copy.avoid = p->shards[move->shard].avoid | planner_bit(move->to);
         a->copy.avoid_until_ms = now + AVOID_MS;

@@ -325,6 +325,15 @@ static void without_another_target_only_a_harmful_copy_is_cancelled(void **state
     }
 }
 
+static void a_copy_to_a_node_that_its_full_disk_has_stalled_is_cancelled(void **state)
+{
+    (void)state;
+    struct model *m = begin_repair("----");
+    m->p.nodes[3].full = true;
+    m->p.nodes[3].up = m->p.nodes[3].fit = false;
+    assert_only_move(plan_of(m), PLANNER_CANCEL, PLANNER_TARGET_FULL);
+}
+
 static void a_node_where_a_copy_failed_is_avoided(void **state)
 {
     (void)state;
@@ -426,6 +435,7 @@ int main(void)
         cmocka_unit_test(a_repair_is_cancelled_when_its_source_has_returned),
         cmocka_unit_test(a_copy_that_cannot_finish_gets_another_target),
         cmocka_unit_test(without_another_target_only_a_harmful_copy_is_cancelled),
+        cmocka_unit_test(a_copy_to_a_node_that_its_full_disk_has_stalled_is_cancelled),
         cmocka_unit_test(a_node_where_a_copy_failed_is_avoided),
         cmocka_unit_test(a_failed_voter_is_replaced_within_its_zone),
         cmocka_unit_test(voters_are_spread_one_at_a_time),
