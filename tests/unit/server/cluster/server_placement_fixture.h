@@ -1,5 +1,5 @@
 /* server_placement_fixture.h: up to six nodes with zones and small disks, and the means to observe
- * where the controller places replicas. SEEDS=n runs n seeds of each case. */
+ * where the controller places replicas. SEEDS=n runs n seeds of each case, and SEED=n one. */
 #ifndef SERVER_PLACEMENT_FIXTURE_H
 #define SERVER_PLACEMENT_FIXTURE_H
 
@@ -228,8 +228,9 @@ static inline void fill_shards(struct world *w, unsigned shards, unsigned record
 
 static inline void run_seeds(void (*test_case)(struct world *w))
 {
-    const char *more = getenv("SEEDS");
-    for (uint64_t seed = 1; seed <= (more != NULL ? strtoull(more, NULL, 10) : 1); seed++) {
+    const char *only = getenv("SEED"), *more = getenv("SEEDS");
+    uint64_t first = only != NULL ? strtoull(only, NULL, 10) : 1;
+    for (uint64_t seed = first; seed <= (more != NULL ? strtoull(more, NULL, 10) : first); seed++) {
         if (!story_holds(test_case, seed)) {
             fail_msg("seed %llu", (unsigned long long)seed);
         }
