@@ -20,7 +20,7 @@ struct controller;
 /* Returns false if both nodes are up and the direct link between them has failed in either
  * direction. Otherwise returns true, also if one of them is down. */
 bool controller_nodes_linked(const struct controller *c, uint32_t a, uint32_t b);
-/* Returns the node's number of lanes. One that has not been reached is taken to be like this one. */
+/* Returns the node's number of lanes, or this node's if that is unknown. */
 unsigned controller_node_lanes(const struct controller *c, uint32_t node);
 /* Returns for how long a node may send no report before it is marked DEAD. That is longer while
  * another node reaches it, because its reports are about to resume through a relay. */

@@ -11,7 +11,7 @@ struct lane_counts {
     int of_lane[NODES_MAX][LANES_MAX];
 };
 
-/* Count a stream anew if `shard` is its first one, and otherwise change nothing. */
+/* Recount if `shard` is the first of its stream, and otherwise change nothing. */
 void lane_counts_follow_leaders(struct lane_counts *c, const struct planner_cluster *p,
                                 uint32_t shard);
 void lane_counts_follow_replicas(struct lane_counts *c, const struct planner_cluster *p,
@@ -24,8 +24,8 @@ void lane_counts_move(struct lane_counts *c, const struct planner_cluster *p,
 unsigned lane_counts_skew(const struct lane_counts *c, const struct planner_cluster *p,
                           const struct planner_move *move);
 
-/* Returns the turn of a new group among `n` equal nodes. It is the group's id, shifted so that a node's
- * turns do not keep falling on the same lanes. */
+/* Returns the turn of a new group among `n` equal nodes. It is the group's id, shifted so that a
+ * node's turns do not keep falling on the same lanes. */
 uint32_t planner_turn(const struct planner_cluster *p, uint64_t group, unsigned n);
 /* Reorders the placements of `n` new shards with consecutive groups. Each has `replicas` node
  * indexes, the leader first. */
