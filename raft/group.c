@@ -3,6 +3,8 @@
 
 #include <stdlib.h>
 
+#include "raft/links_copies.h"
+
 /* ---- what it is now ---- */
 
 uint64_t group_id(const struct group *g) { return g->id; }
@@ -231,6 +233,7 @@ struct proposal {
     struct group *group;
     struct group_propose *propose;
     uint32_t len;
+    uint64_t proposed_ns; /* of a batch; otherwise 0 */
 };
 
 void *group_buffer_alloc(size_t n) { return malloc(n > 0 ? n : 1); } /* libraft frees it by free(), like all that its heap gives (heap.c) */
@@ -253,6 +256,9 @@ static void on_applied(struct raft_apply *req, int status, void *result)
     struct proposal *p = container_of(req, struct proposal, apply);
     p->group->in_flight -= p->len;
     p->group->gs->flushes.node->in_flight--;
+    if (status == 0 && p->proposed_ns != 0) {
+        links_note_commit(p->group->gs->links, COMMIT_AS_LEADER, p->proposed_ns);
+    }
     group_complete(p->group, &p->completion, status == 0 ? 0 : SLUICE_E_UNKNOWN_OUTCOME);
 }
 
@@ -319,6 +325,7 @@ int group_propose(struct group *g, struct group_propose *p, void *data, uint32_t
     own->group = g;
     own->propose = p;
     own->len = len;
+    own->proposed_ns = b > 0 ? env_now_ns(g->gs->o.env) : 0;
     p->done = done;
     p->impl = own;
     struct raft_buffer buf = {data, len};
@@ -340,8 +347,7 @@ int group_propose(struct group *g, struct group_propose *p, void *data, uint32_t
         p->index = own->apply.index;
         p->term = g->raft.current_term;
         g->gs->stats.proposals++;
-        g->gs->proposed_ms = group_now(g);
-        g->gs->proposed_bytes += len;
+        links_note_proposal(g->gs->links, len, group_flow_catches_up(g));
         g->gs->stats.log_bytes = g->gs->log_bytes;
     }
     /* Nothing of what is noted here may call back inside this call: it is settled at the end of the turn. */

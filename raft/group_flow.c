@@ -6,6 +6,7 @@
 #include "proto/util/array.h"
 #include "proto/util/lower_bound.h"
 #include "raft/group_impl.h"
+#include "raft/links_copies.h"
 #include "raft/links_timing.h"
 
 enum { RANK_LIVE = 1 }; /* followers that keep up take turns in the order of their arrival */
@@ -39,6 +40,16 @@ uint64_t catch_up_rank(const struct group *g, const struct raft_configuration *m
     }
     uint64_t safety = GROUP_MEMBERS_MAX + others_up - voters / 2;
     return safety << CATCH_UP_SAFETY_SHIFT | min_u64(missing, (1ULL << CATCH_UP_SAFETY_SHIFT) - 1);
+}
+
+enum link_urgency catch_up_urgency(const struct group *g, uint64_t replica)
+{
+    uint64_t safety = catch_up_safety(catch_up_rank(g, &g->raft.configuration, replica, 0));
+    const struct raft_server *s = group_server(g, replica, NULL);
+    if (safety <= GROUP_MEMBERS_MAX && s != NULL && s->role == RAFT_VOTER) {
+        return LINK_COPY_VITAL;
+    }
+    return safety <= GROUP_MEMBERS_MAX + 1 ? LINK_COPY_URGENT : LINK_COPY_ROUTINE;
 }
 
 /* ---- one follower ---- */
@@ -87,6 +98,37 @@ uint64_t group_flow_remaining(const struct group *g, const struct peer *p)
     bool lags = p->ack < p->flow.missed_to || group_far_behind(g, p) ||
                 links_node_is(g->gs->links, raft_id_node(p->id), LINK_SLOW);
     return p->ack != 0 && lags ? group_lacks(g, p) : 0;
+}
+
+bool group_flow_catches_up(const struct group *g)
+{
+    for (const struct peer *p = g->peers; p < g->peers + g->n_peers; p++) {
+        if ((p->flow.installing || p->ack < p->flow.missed_to) && p->id != g->raft_id &&
+            group_server(g, p->id, NULL) != NULL &&
+            links_peer_up(g->gs->links, raft_id_node(p->id))) {
+            return true;
+        }
+    }
+    return false;
+}
+
+void group_flow_time_commit(struct group *g, const struct link_message *m)
+{
+    struct follower_timing *t = &g->timing;
+    if (t->index != 0 && (m->term != t->term || m->d >= t->index)) {
+        if (m->term == t->term) {
+            links_note_commit(g->gs->links, COMMIT_AS_FOLLOWER, t->received_ns);
+        }
+        t->index = 0;
+    }
+    /* Only a new batch counts. No commit waits for a deferred one. */
+    uint64_t last = m->a + m->n_entries;
+    if (t->index == 0 && m->n_entries > 0 && last > m->d && (m->flags & LINK_DEFERRED) == 0) {
+        const struct slot *slot = group_log_at(&g->log, last);
+        if (slot != NULL && slot->count > 0) {
+            *t = (struct follower_timing){last, m->term, env_now_ns(g->gs->o.env)};
+        }
+    }
 }
 
 /* ---- waiting for a link ---- */
@@ -178,6 +220,9 @@ void groups_flow_deinit(struct groups *gs)
 static void watch_follower(struct group *g, struct peer *p)
 {
     uint64_t now = group_now(g);
+    if (p->ack < p->flow.missed_to && catch_up_urgency(g, p->id) == LINK_COPY_VITAL) {
+        links_expedite_copies(g->gs->links, raft_id_node(p->id), g->id);
+    }
     /* A heartbeat that names an acknowledged entry overtakes the queued entries. */
     if (now - max_u64(p->heard_ms, p->flow.pinged_ms) > g->heartbeat_ms) {
         p->flow.pinged_ms = now;

@@ -20,6 +20,12 @@ struct peer_flow {
     uint64_t pinged_ms;
 };
 
+/* The entry whose commit a follower is timing, for the node's budget for copies. */
+struct follower_timing {
+    uint64_t index; /* 0: none */
+    uint64_t term, received_ns;
+};
+
 SLIST_HEAD(flow_queues, flow_queue);
 
 enum { CATCH_UP_SAFETY_SHIFT = 56 };
@@ -35,6 +41,9 @@ static inline uint64_t catch_up_safety(uint64_t rank)
     return rank >> CATCH_UP_SAFETY_SHIFT;
 }
 
+/* Returns how much the group needs a copy for that replica. */
+enum link_urgency catch_up_urgency(const struct group *g, uint64_t replica);
+
 /* Forgets the entries in flight to the follower, because they were lost or will be rejected. */
 void group_flow_restart(struct peer *p);
 /* Returns true if the link has capacity for the follower's entries. Otherwise the follower is
@@ -47,6 +56,10 @@ uint64_t group_flow_pause(struct group *g, const struct peer *p);
 bool group_flow_note_result(struct group *g, struct peer *p, const struct link_message *m);
 /* Returns the bytes that a connected follower needs to catch up, or 0 if it keeps up. */
 uint64_t group_flow_remaining(const struct group *g, const struct peer *p);
+/* Returns true if a connected follower of this leader is catching up. */
+bool group_flow_catches_up(const struct group *g);
+/* Times commits on a follower. Call it after libraft has processed the LINK_APPEND. */
+void group_flow_time_commit(struct group *g, const struct link_message *m);
 /* Keeps leader and followers in contact during long transfers. The caller has entered the group. */
 void group_flow_tick(struct group *g);
 

@@ -205,6 +205,7 @@ struct group {
     bool restored;                 /* the machine has the state of a snapshot */
     struct mend *mend;             /* while OPENING: what is damaged comes from the peers first */
 
+    struct follower_timing timing;
     struct group_log log;
     STAILQ_HEAD(, append_op) ops;
     uint64_t disk_term;            /* of the latest term record */
@@ -302,15 +303,6 @@ struct group {
     void *close_arg;
 };
 
-struct seed_pace {
-    uint64_t rate;                 /* bytes per second at present; 0: nobody is being seeded */
-    uint64_t due_ns;               /* when the next answer may begin */
-    uint64_t given_ms, looked_ms;  /* the last answer, the last look at the commits */
-    uint64_t flushes, flush_ns;    /* the journal's counts at the last look */
-    uint64_t proposed_bytes, put_rate; /* likewise, and bytes per second since the look before */
-    uint64_t calm_ns;              /* how long a commit takes while nobody is seeded; 0: not known */
-};
-
 /* Place of a group in the table. The timer looks at this alone: of thousands of groups few are due, and the others' memory is not touched. */
 struct group_slot { uint64_t id, due_ms; struct group *g; };
 
@@ -342,15 +334,12 @@ struct groups {
     uint64_t applied_bytes, applied_seen; /* of all groups, ever; and at the last look */
     unsigned calm_s;               /* for how many seconds hardly anything was applied */
     unsigned reclaim_at;           /* place in the table where the search for logs to drop goes on */
-    uint64_t proposed_ms;          /* the last proposal of any group; 0: none yet */
-    uint64_t proposed_bytes;       /* of all groups, ever */
     uint64_t damage_told_ms;
     uint64_t opened_ms;
     bool led;                      /* a group here has had a leader */
     uint32_t doubted;              /* the node that lacks what it had acknowledged to us, and went on; 0: none */
     struct seed_queue seeds;
     struct flow_queues flow_queues;
-    struct seed_pace pace;
     struct groups_withdrawal withdrawal;
     TAILQ_HEAD(, seed_answer) answers_due; /* to replicas that lack data: they wait for their turn */
     unsigned answers_read;         /* and are being read or sent */
@@ -545,12 +534,6 @@ bool group_seed_lacks_space(const struct group *g);
 void group_seed_stop(struct group *g);
 void group_seed_asked(struct group *g, const struct link_message *m);
 void group_seed_data(struct group *g, struct link_message *m);
-
-/* seed_pace.c */
-bool seed_pace_applies(const struct groups *gs);                                   /* puts come in, so answers are paced */
-uint64_t seed_pace_take(struct groups *gs, uint64_t bytes);                        /* milliseconds to wait before giving `bytes` */
-void seed_pace_refund(struct groups *gs, uint64_t charged, uint64_t used);         /* fewer were given; after seed_pace_take() only */
-void seed_pace_tick(struct groups *gs);                                            /* learns how long commits take undisturbed */
 
 /* group_mend.c */
 void group_mend_begin(struct group *g, const struct recovered_group *rec);

@@ -5,6 +5,7 @@
  * Durable before it takes part: at first creation the JOURNAL_GROUP record with the raft id and the first members, the first entry and term 1; for a sole voter a
  * raised term (R12), since it leads at every start without asking anybody. */
 #include "group_impl.h"
+#include "raft/links_copies.h"
 
 #include <errno.h>
 #include <limits.h>
@@ -490,6 +491,7 @@ void group_close(struct group *g, bool remove, void (*done)(void *arg), void *ar
     g->elect_at_ms = 0;
     group_read_fail(g, SLUICE_E_NOT_LEADER);
     group_seed_stop(g);
+    links_expedite_copies(g->gs->links, 0, g->id); /* closing waits for them */
     g->state = GROUP_CLOSING;
     raft_close(&g->raft, on_raft_closed);
     group_cancel_install(g);

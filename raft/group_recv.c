@@ -209,6 +209,7 @@ static void receive_append(struct group *g, struct link_message *m)
         g->received.n = n;
     }
     g->recv(&g->io, &msg);
+    group_flow_time_commit(g, m);
     g->received.n = 0;
     g->mute_result = g->deferring = g->pacing = false;
 }

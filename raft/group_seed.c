@@ -2,7 +2,7 @@
  *
  * One request at a time: LINK_SEED asks for what is missing from the first hole on; the answer's batches are checked (header, checksums, offsets join), written as
  * JOURNAL_BATCH, and count when they are durable; then the next hole. A source that does not answer, or that lacks the data, is changed for another.
- * A source that takes puts at the same time gives no more than these leave room for (seed_pace.c). It reads for a few
+ * A source sends its responses within its node's budget (links_copies.h). It reads for a few
  * requests at a time. The receiver admits its replicas' requests in seed_queue.c. */
 #include "group_impl.h"
 
@@ -328,8 +328,7 @@ void group_seed_data(struct group *g, struct link_message *m)
 
 enum {
     ANSWERS_MAX = 4,       /* of a group */
-    ANSWERS_READ_MAX = 16, /* of all, each with up to GROUP_SEED_BYTES */
-    PACE_MS_MAX = GROUP_SEED_RETRY_MS / 2 /* what would have to wait longer is left to be asked again, perhaps of another source */
+    ANSWERS_READ_MAX = 16  /* of all, each with up to GROUP_SEED_BYTES */
 };
 
 struct seed_answer {
@@ -339,9 +338,9 @@ struct seed_answer {
     struct raft_io_send sent; /* told when the bytes have left */
     struct env_timer timer;   /* the answer's turn */
     struct link_message asked;
-    uint64_t charged;         /* bytes of the lane's rate taken for it and not given yet */
     uint64_t asked_ms;
-    enum { ANSWER_PACED, ANSWER_DUE, ANSWER_READ } state;
+    enum link_urgency urgency;
+    enum { ANSWER_DUE, ANSWER_READ } state;
     TAILQ_ENTRY(seed_answer) others_due;
 };
 
@@ -351,15 +350,14 @@ static void answer_free(struct seed_answer *a)
     struct seed_answer *next = TAILQ_FIRST(&gs->answers_due);
     if (a->state == ANSWER_DUE) {
         TAILQ_REMOVE(&gs->answers_due, a, others_due);
-    } else if (a->state == ANSWER_READ && next != NULL) {
+    } else if (next != NULL) {
         TAILQ_REMOVE(&gs->answers_due, next, others_due);
         next->state = ANSWER_READ;
         env_timer_start_ms(&next->timer, 0);
-    } else if (a->state == ANSWER_READ) {
+    } else {
         gs->answers_read--;
     }
     LIST_REMOVE(a, others);
-    seed_pace_refund(a->g->gs, a->charged, 0);
     batch_read_end(&a->read);
     env_timer_close(&a->timer);
     free(a);
@@ -389,9 +387,7 @@ static void answer(struct group *g, struct seed_answer *a)
         parts[i] = (struct iovec){(void *)(uintptr_t)r->reads[i].data, r->reads[i].place.len};
         m.payload_len += r->reads[i].place.len;
     }
-    seed_pace_refund(g->gs, a->charged, m.payload_len);
     group_lag_given(g, a->asked.from, m.payload_len);
-    a->charged = 0;
     struct send_req *sr = xcalloc(1, sizeof *sr);
     *sr = (struct send_req){.req = &a->sent, .cb = answer_sent, .refs = 1};
     group_send_parts(g, a->asked.from, &m, parts, r->n, sr, 0);
@@ -459,8 +455,17 @@ static void answer_in_turn(struct group *g, struct seed_answer *a)
         gs->answers_read++;
         a->state = ANSWER_READ;
         answer_begin(g, a);
+        return;
+    }
+    a->state = ANSWER_DUE;
+    a->urgency = catch_up_urgency(g, a->asked.from);
+    struct seed_answer *next = TAILQ_FIRST(&gs->answers_due);
+    while (next != NULL && next->urgency >= a->urgency) {
+        next = TAILQ_NEXT(next, others_due);
+    }
+    if (next != NULL) {
+        TAILQ_INSERT_BEFORE(next, a, others_due);
     } else {
-        a->state = ANSWER_DUE;
         TAILQ_INSERT_TAIL(&gs->answers_due, a, others_due);
     }
 }
@@ -471,11 +476,7 @@ static void answer_due(struct env_timer *t)
     struct group *g = a->g;
     group_enter(g);
     if (g->state == GROUP_RUNNING && group_now(g) - a->asked_ms <= GROUP_SEED_RETRY_MS) {
-        if (a->state == ANSWER_READ) {
-            answer_begin(g, a);
-        } else {
-            answer_in_turn(g, a);
-        }
+        answer_begin(g, a);
     } else {
         g->busy--;
         answer_free(a);
@@ -503,19 +504,6 @@ void group_seed_asked(struct group *g, const struct link_message *m)
     a->asked = *m;
     a->asked_ms = group_now(g);
     LIST_INSERT_HEAD(&g->answers, a, others);
-    uint64_t wait = 0;
-    if (seed_pace_applies(gs)) {
-        a->charged = min_u64(m->c, GROUP_SEED_BYTES);
-        wait = seed_pace_take(gs, a->charged);
-        if (wait > PACE_MS_MAX) {
-            answer_free(a);
-            return;
-        }
-    }
     g->busy++;
-    if (wait > 0) {
-        env_timer_start_ms(&a->timer, wait);
-    } else {
-        answer_in_turn(g, a);
-    }
+    answer_in_turn(g, a);
 }

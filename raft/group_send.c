@@ -209,6 +209,9 @@ static void send_outgoing(struct group *g, struct outgoing *o, struct send_req *
 {
     o->req = req;
     o->need = need;
+    if (o->send.traffic != LINK_CLASS_LIVE) {
+        o->send.urgency = catch_up_urgency(g, o->send.message.to);
+    }
     if (req != NULL) {
         req->refs++;
     }

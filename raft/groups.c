@@ -284,7 +284,6 @@ static void on_tick(struct env_timer *t)
     struct groups *gs = container_of(t, struct groups, timer);
     env_timer_start_ms(&gs->timer, gs->tick_ms);
     uint64_t now = env_now_ms(gs->o.env);
-    seed_pace_tick(gs);
     seed_queue_tick(gs);
     groups_flow_resume(gs);
     for (unsigned at = 0; at < gs->n_groups; at++) {
@@ -515,6 +514,7 @@ int groups_open(struct groups **out, const struct groups_options *o)
                                .prior_end = o->prior_end, .born = o->born, .address = o->address, .liveness_ms = o->liveness_ms, .silence_ms = o->silence_ms, .window_peer = o->window_bytes, .arg = gs, .position = groups_position, .went_on = groups_went_on, .receive = on_receive,
                                .peer_changed = on_peer_changed, .refused = on_refused,
                                .secure = on_secure, .reached = on_reached};
+    lo.seed_bytes_per_s = o->seed_bytes_per_s;
     lo.relays = o->clocks != NULL && (o->test_disable & GROUP_RELAYS) == 0;
     memcpy(lo.cluster_id, o->cluster_id, sizeof lo.cluster_id);
     int rv = env_timer_init(o->env, &gs->timer, on_tick);

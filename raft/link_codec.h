@@ -21,7 +21,7 @@
 enum link_type {
     LINK_ALIVE = 1,          /* term = the sender's delay in ms (group_stall.h); d = wall clock ms;
                               * a = monotonic time in us; b = the last a received plus the time
-                              * since then, or 0 (links_timing.h); c = 0;
+                              * since then, or 0 (links_timing.h); c = LINK_COPY_STATES;
                               * payload: none, or where the sender reaches a third node: u32 node, u16 port, host. Peers of before ignore it */
     LINK_APPEND = 2,         /* term, a = prev_log_index, b = prev_log_term, c = leader_commit, at most the last entry sent; d = all of it (0 from older peers); entries */
     LINK_APPEND_RESULT = 3,  /* term, a = rejected, b = last_log_index; c = 1 + the first offset
@@ -74,7 +74,11 @@ enum link_state {
     LINK_UNFIT = 4,    /* it should not take over leaderships */
     LINK_STARTING = 8, /* it has just started, and some of its replicas are not current yet */
     LINK_EXPIRED = 16, /* its certificate has expired, so it may be unable to send reports */
-    LINK_STATES = LINK_SLOW | LINK_UNFIT | LINK_STARTING | LINK_EXPIRED
+    LINK_STATES = LINK_SLOW | LINK_UNFIT | LINK_STARTING | LINK_EXPIRED,
+    /* These two are in the field c, which older peers ignore. */
+    LINK_COMMITS_DELAYED = 32, /* its sources should send copies more slowly */
+    LINK_AT_COPY_RATE = 64,    /* the setting copy-rate holds its copies back */
+    LINK_COPY_STATES = LINK_COMMITS_DELAYED | LINK_AT_COPY_RATE
 };
 enum {
     LINK_DISRUPT = 1, LINK_PREVOTE = 2, LINK_GRANTED = 4, LINK_PREVOTE_KNOWN = 8,

@@ -1,5 +1,6 @@
 /* links.c: the lane's table of peers, sending into queues, receiving frames, and the detector. */
 #include "links_impl.h"
+#include "raft/links_copies.h"
 
 #include <errno.h>
 #include <stdlib.h>
@@ -24,7 +25,9 @@ int links_open(struct links **out, const struct links_options *o)
     l->table = xmalloc(LINK_ENTRIES_MAX * sizeof *l->table);
     STAILQ_INIT(&l->ended);
     int rv = env_timer_init(o->env, &l->timer, on_timer);
+    rv = rv == 0 ? links_copies_init(l) : rv;
     if (rv != 0) {
+        env_timer_close(&l->timer);
         free(l->table);
         free((char *)l->o.address);
         free(l);
@@ -54,6 +57,7 @@ void links_close(struct links *l)
 {
     l->closing = true;
     env_timer_close(&l->timer);
+    env_timer_close(&l->pacer.timer);
     links_forget_tunnels(l);
     for (unsigned i = 0; i < l->n_peers; i++) {
         links_trial_end(l->peers[i]);
@@ -73,6 +77,7 @@ static struct links_peer *peer_add(struct links *l, uint32_t node)
     STAILQ_INIT(&p->bulk);
     STAILQ_INIT(&p->express);
     STAILQ_INIT(&p->large);
+    STAILQ_INIT(&p->copies.queue);
     p->backoff_ms = LINKS_BACKOFF_MIN_MS;
     l->peers = xrealloc(l->peers, (l->n_peers + 1) * sizeof *l->peers);
     unsigned at = l->n_peers;
@@ -404,11 +409,13 @@ static void on_timer(struct env_timer *t)
     l->tick_ns = now;
     env_timer_start_ms(&l->timer, l->o.liveness_ms);
     uint64_t limit = l->late_ns != 0 && now - l->late_ns < silence ? 2 * silence : silence;
+    bool news = links_copies_tick(l);
     for (unsigned i = 0; i < l->n_peers; i++) {
         struct links_peer *p = l->peers[i];
         if (p->state == LINKS_READY) {
             /* Any record is a sign of life; the clock rides along now and then even under load. */
-            if (now - p->sent_ns >= period - period / 8 || ++p->alive_turn >= LINKS_ALIVE_TURNS) {
+            if (news || now - p->sent_ns >= period - period / 8 ||
+                ++p->alive_turn >= LINKS_ALIVE_TURNS) {
                 p->alive_turn = 0;
                 links_send_alive(p);
             }
@@ -528,6 +535,9 @@ static int receive_records(struct links_peer *p, uint32_t lane, void **owned, si
         }
         pos += (size_t)used;
         l->stats.records_received++;
+        if (!joined) {
+            links_copies_note_received(l, &m);
+        }
         if (m.type == LINK_CHUNK) {
             if (joined) {
                 return SLUICE_E_PROTOCOL; /* chunks of chunks */
@@ -585,4 +595,5 @@ void links_stats(const struct links *l, struct links_stats *out)
 {
     *out = l->stats;
     out->failed = links_count_failed(l);
+    links_copies_add_stats(l, out);
 }

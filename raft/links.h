@@ -8,7 +8,8 @@
  * sender's `done` tells). Small messages (votes, results, heartbeats of groups with nothing queued, read-index, liveness) overtake bulk ones of other
  * groups; records larger than 256 KiB go in chunks so that they never hold up the rest for long.
  * Records larger than any batch (snapshots and restore images) are exempt from order and window:
- * all other records overtake them, and each group can queue one per peer.
+ * all other records overtake them, and each group can queue one per peer. Records of the class SEED
+ * may be overtaken too.
  * Backpressure: each class of traffic has a limit on its queued bytes per peer. At the limit, bulk
  * sends end with -EAGAIN, while small ones still go.
  *
@@ -27,6 +28,7 @@
 #include <sys/queue.h>
 
 #include "raft/addresses.h"
+#include "raft/copy_budget.h"
 #include "raft/link_codec.h"
 #include "storage/env.h"
 
@@ -42,6 +44,8 @@ struct links_clocks {
     uint8_t own_states;    /* atomic */
     uint64_t up[(UINT16_MAX + 1) / 64]; /* atomic; a bit per node that is up on lane 0 */
     uint32_t relays[64]; /* atomic; node << 16 | the relay through which lane 0 reaches it, or 0 */
+    uint64_t seeding_ms[256]; /* atomic; when a lane of the node last set LINK_SENDING_SEED */
+    struct copy_budget copy_budget;
 };
 
 struct links_options {
@@ -58,6 +62,7 @@ struct links_options {
     unsigned silence_ms;           /* 800 */
     bool relays;                   /* routes around failed links (links_paths.h); needs `clocks` */
     uint64_t window_peer;          /* bytes queued to one peer, default 4 MiB; never less than one largest record */
+    uint64_t seed_bytes_per_s;     /* the lane's limit for the class SEED while it takes puts */
     void *arg;
     /* Before each connection that we open: may put a layer under it (TLS), which lets nobody but that node be at the other end. NULL: none. */
     void (*secure)(void *arg, struct env_conn *c, uint32_t node);
@@ -93,13 +98,20 @@ bool links_peer_up(const struct links *l, uint32_t node);
 /* The peer has opened a connection to us since the start, and was not refused. */
 bool links_greeted(const struct links *l, uint32_t node);
 
-/* The classes share one ordered queue, but cannot take each other's capacity. */
+/* The classes cannot take each other's capacity. BACKLOG and SEED are paced (links_copies.h). */
 enum link_class {
     LINK_CLASS_LIVE,    /* entries for followers that keep up, and all else; up to window_peer */
     LINK_CLASS_BACKLOG, /* entries that a follower has missed; just enough to keep the link busy */
     LINK_CLASS_SEED,    /* LINK_SEED_DATA; the receiver limits its requests */
     LINK_CLASS_REPAIR,  /* LINK_MEND_DATA; up to window_peer */
     LINK_CLASSES
+};
+/* How much a group needs a record of the class BACKLOG or SEED. */
+enum link_urgency {
+    LINK_COPY_ROUTINE,
+    LINK_COPY_URGENT, /* one more failure would stop the group, so it goes first */
+    LINK_COPY_VITAL,  /* the group has no majority without the receiver, so no limit applies */
+    LINK_URGENCIES
 };
 /* Returns false if links_send() would end with -EAGAIN. */
 bool links_has_capacity(const struct links *l, uint32_t node, enum link_class traffic);
@@ -118,12 +130,13 @@ struct link_send {
     const struct iovec *parts;  /* payload in pieces; message.payload_len is their sum */
     unsigned n_parts;
     enum link_class traffic;
+    enum link_urgency urgency;
     link_send_done done;
     int status;                 /* out: 0, -EAGAIN (window full), -ENOTCONN, -ECANCELED, -EMSGSIZE */
     STAILQ_ENTRY(link_send) next; /* links' own, as all below */
     uint8_t *head;              /* encoded header of a record that goes in chunks */
     uint32_t sent;
-    uint64_t queued_ms;
+    uint64_t queued_ms, sequence;
     bool copied;                /* made by links_post(): freed by the links */
 };
 /* The lowest node above `after` that is up; 0: none. */
@@ -176,7 +189,9 @@ void links_remember(struct links *l, const struct links_memory *m, bool noted);
  * for a second, or waited for ten. */
 void links_write_memory(struct links *l, bool rides, void (*write)(void *arg, const struct links_memory *m), void *arg);
 
-struct links_stats { uint64_t frames_sent, frames_received, records_sent, records_received, bytes_sent, bytes_received, reconnects, queued, failed; };
+struct links_stats { uint64_t frames_sent, frames_received, records_sent, records_received, bytes_sent, bytes_received, reconnects, queued, failed,
+                              copy_bytes, copy_budget, copy_limited_by_latency,
+                              copy_limited_by_copy_rate, copy_limited_by_seed_rate; };
 void links_stats(const struct links *l, struct links_stats *out);
 
 #endif

@@ -59,7 +59,7 @@ int links_add_chunk(struct links_peer *p, uint32_t lane, const struct link_messa
         r->bytes = NULL;
         return 0;
     }
-    if (m->d == LINK_CHANNEL_LARGE) {
+    if (m->c >= LINKS_LARGE_MIN) {
         p->large_received_ms = env_now_ms(p->links->o.env);
     }
     memcpy(r->bytes + m->b, m->payload, m->payload_len);

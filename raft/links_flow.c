@@ -3,6 +3,7 @@
  * A peer sends a liveness record at least every LINKS_ALIVE_TURNS periods, ahead of everything that
  * it has queued. If other bytes arrive for longer than that, its small records are stuck behind
  * them in the socket. */
+#include "raft/links_copies.h"
 #include "raft/links_impl.h"
 
 enum { BACKLOG_BYTES_MAX = 2 * LINKS_FRAME_BYTES };
@@ -28,9 +29,17 @@ uint8_t links_queue_flags(const struct links_peer *p)
     return flags;
 }
 
+static uint64_t *seeding_slot(const struct links *l, uint32_t node)
+{
+    return &l->o.clocks->seeding_ms[node % ARRAY_LEN(l->o.clocks->seeding_ms)];
+}
+
 void links_note_queue_flags(struct links_peer *p, uint8_t flags)
 {
     p->alive_ns = env_now_ns(p->links->o.env);
+    if ((flags & LINK_SENDING_SEED) != 0 && p->links->o.clocks != NULL) {
+        __atomic_store_n(seeding_slot(p->links, p->node), p->alive_ns / 1000000, __ATOMIC_RELAXED);
+    }
     for (unsigned i = 0; i < LINK_CLASSES; i++) {
         p->announced_ns[i] = (flags & alive_flags[i]) != 0 ? p->alive_ns : p->announced_ns[i];
     }
@@ -53,4 +62,11 @@ bool links_is_delivering(const struct links *l, uint32_t node, enum link_class t
     return links_is_blocked(l, node) ||
            (p != NULL && p->announced_ns[traffic] != 0 &&
             env_now_ns(l->o.env) - p->announced_ns[traffic] <= alive_gap_ns(l));
+}
+
+bool links_node_is_seeding(const struct links *l, uint32_t node)
+{
+    uint64_t ms =
+        l->o.clocks != NULL ? __atomic_load_n(seeding_slot(l, node), __ATOMIC_RELAXED) : 0;
+    return ms != 0 && env_now_ms(l->o.env) <= ms + alive_gap_ns(l) / 1000000;
 }

@@ -98,6 +98,30 @@ struct links_samples {
     bool has_clock;
 };
 
+/* The copies that wait for one peer (links_copies.h). */
+struct links_copies {
+    struct link_sends queue;
+    unsigned urgencies[LINK_URGENCIES];      /* the number of copies with each */
+    unsigned n_followers;                    /* other records, behind their group's BACKLOG */
+    uint32_t backlog_counts[LINKS_COUNTERS];
+    enum link_channel channel;               /* of the first record, once it is partly sent */
+    uint64_t sent_us;                        /* when the last paced piece left */
+};
+
+/* A lane's use of the node's budget for copies. */
+struct links_pacer {
+    struct copy_budget *budget;
+    struct copy_budget own_budget; /* used without shared clocks, and never limited */
+    uint64_t ticket;
+    struct env_timer timer;
+    uint64_t wake_us;              /* when the timer is due; 0: it is not running */
+    uint32_t served_node;          /* the peer that got the last piece */
+    uint64_t proposed_ms;          /* the last proposal; 0: none yet */
+    uint64_t lane_due_us, limited_us; /* when seed-rate allows a piece; when it last refused one */
+    struct commit_samples samples;
+    uint64_t reported_ns;
+};
+
 enum links_state { LINKS_IDLE, LINKS_CONNECTING, LINKS_HELLO, LINKS_READY };
 
 struct links_peer {
@@ -118,7 +142,9 @@ struct links_peer {
     uint64_t reached_incarnation;  /* of the process that accepted the connection */
     uint8_t *small;                /* encoded small records of this turn */
     size_t small_len, small_cap;
-    struct link_sends bulk, express; /* see links_queue.h; bulk_bytes and counts cover both */
+    struct link_sends bulk, express; /* see links_queue.h; bulk_bytes and counts cover both, */
+    struct links_copies copies;    /* and this queue too */
+    uint64_t sequence;             /* of the last record that was queued */
     uint64_t express_bytes;
     uint16_t express_counts[LINKS_COUNTERS];
     uint64_t bulk_bytes[LINK_CLASSES];
@@ -176,6 +202,7 @@ struct links {
     struct links_report report;    /* lane 0: the last one sent */
     struct links_hop next_hop;     /* from links_tunnel_attach() to the env_connect() after it */
     LIST_HEAD(, links_tunnel) tunnels; /* those that retire */
+    struct links_pacer pacer;
     bool closing;
     struct links_stats stats;
 };
@@ -251,6 +278,11 @@ static inline struct links_peer *links_peer_find(const struct links *l, uint32_t
         }
     }
     return NULL;
+}
+
+static inline size_t links_send_size(const struct link_send *s)
+{
+    return link_record_size(&s->message) + s->message.payload_len;
 }
 
 static inline unsigned links_counter(uint64_t group) { return (unsigned)((group * 0x9e3779b97f4a7c15u) >> 56); }

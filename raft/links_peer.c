@@ -17,6 +17,7 @@
 #include "proto/unpack.h"
 #include "proto/util/backoff.h"
 #include "proto/version.h"
+#include "raft/links_copies.h"
 #include "sluice.pb-c.h"
 #include "storage/tls/env_tls_conn.h"
 
@@ -88,6 +89,18 @@ static bool has_queued_records(const struct links_peer *p)
     return links_queue_first(p) != NULL || !STAILQ_EMPTY(&p->large);
 }
 
+static bool may_send_large(const struct links_peer *p)
+{
+    return !STAILQ_EMPTY(&p->large) && !links_queue_copy_uses(p, LINK_CHANNEL_LARGE);
+}
+
+static bool may_send_queued(struct links_peer *p)
+{
+    size_t max_bytes;
+    return has_queued_records(p) && links_queue_frame_limit(p) > 0 &&
+           (may_send_large(p) || links_queue_next(p, &max_bytes) != NULL);
+}
+
 /* The bytes [pos, pos + n) of a send, header first then its parts, as pieces of the frame. */
 static unsigned slice(const struct link_send *s, size_t pos, size_t n, struct iovec *out, unsigned max)
 {
@@ -117,7 +130,7 @@ static unsigned slice(const struct link_send *s, size_t pos, size_t n, struct io
 
 /* Adds a piece of a long record; true when it was the last. */
 static bool add_chunk(struct links_peer *p, struct links_frame *f, struct link_send *s,
-                      enum link_channel channel)
+                      enum link_channel channel, size_t max_bytes)
 {
     size_t head = link_record_size(&s->message), total = head + s->message.payload_len;
     if (s->head == NULL) {
@@ -126,7 +139,7 @@ static bool add_chunk(struct links_peer *p, struct links_frame *f, struct link_s
         p->chunk_id[channel]++;
     }
     struct iovec pieces[256];
-    size_t n = min_u64(LINK_CHUNK_MAX, total - s->sent);
+    size_t n = min_u64(min_u64(LINK_CHUNK_MAX, max_bytes), total - s->sent);
     unsigned k = slice(s, s->sent, n, pieces, ARRAY_LEN(pieces));
     n = 0;
     for (unsigned i = 0; i < k; i++) {
@@ -152,7 +165,7 @@ static size_t add_large_chunks(struct links_peer *p, struct links_frame *f, size
     bool complete;
     do {
         size_t before = s->sent;
-        complete = add_chunk(p, f, s, LINK_CHANNEL_LARGE);
+        complete = add_chunk(p, f, s, LINK_CHANNEL_LARGE, SIZE_MAX);
         n += LINK_HEADER_SIZE + s->sent - before;
     } while (!complete && n < LINKS_FRAME_BYTES);
     if (complete) {
@@ -213,17 +226,18 @@ static void send_frame(struct links_peer *p)
         p->small_len = 0;
     }
     size_t limit = links_queue_frame_limit(p);
-    while (links_queue_first(p) != NULL && n < limit) {
-        struct link_send *s = links_queue_first(p);
+    size_t max_bytes;
+    for (struct link_send *s; n < limit && (s = links_queue_next(p, &max_bytes)) != NULL;) {
+        size_t n_before = n;
         size_t head = link_record_size(&s->message), size = head + s->message.payload_len;
         bool whole = true;
-        bool chunks = goes_in_chunks(p, s, size);
+        bool chunks = goes_in_chunks(p, s, size) || size > max_bytes;
         if (!chunks && n > 0 && n + size > LINKS_FRAME_BYTES) {
             break; /* the next frame has room for all of it */
         }
         if (chunks) {
             size_t before = s->sent;
-            whole = add_chunk(p, f, s, LINK_CHANNEL_ORDERED);
+            whole = add_chunk(p, f, s, links_queue_channel(p, s), max_bytes);
             n += LINK_HEADER_SIZE + s->sent - before;
         } else {
             link_record_encode(&s->message, s->parts, s->n_parts, frame_room(f, head));
@@ -233,13 +247,16 @@ static void send_frame(struct links_peer *p)
             }
             n += size;
         }
+        if (s == STAILQ_FIRST(&p->copies.queue)) {
+            links_copies_charge(p, n - n_before);
+        }
         if (whole) {
             l->stats.records_sent++;
-            links_queue_pop(p);
+            links_queue_remove(p, s);
             STAILQ_INSERT_TAIL(&f->done, s, next);
         }
     }
-    if (!STAILQ_EMPTY(&p->large) && limit > 0) {
+    if (may_send_large(p) && limit > 0) {
         n = add_large_chunks(p, f, n);
     }
     /* The position as of now covers every result in the frame: what is acknowledged was durable before its result was made. */
@@ -272,8 +289,7 @@ static void on_pump(struct env_task *t)
         p->deferring = false;
         env_timer_stop(&p->retry);
     }
-    while (p->state == LINKS_READY &&
-           (p->small_len > 0 || (has_queued_records(p) && links_queue_frame_limit(p) > 0))) {
+    while (p->state == LINKS_READY && (p->small_len > 0 || may_send_queued(p))) {
         send_frame(p);
     }
 }
@@ -311,7 +327,8 @@ static void release_conn(struct links_peer *p)
         p->conn = NULL;
         c->peer = NULL;
         while (has_queued_records(p)) {
-            struct link_send *s = links_queue_first(p) == NULL ? pop_large(p) : links_queue_pop(p);
+            struct link_send *s = links_queue_first(p);
+            s = s != NULL ? links_queue_remove(p, s) : pop_large(p);
             STAILQ_INSERT_TAIL(&c->orphans, s, next);
         }
         env_conn_close(&c->conn);

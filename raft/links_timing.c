@@ -1,6 +1,7 @@
 /* links_timing.c: see links_timing.h. */
 #include "raft/links_timing.h"
 
+#include "raft/links_copies.h"
 #include "raft/links_impl.h"
 
 enum {
@@ -38,7 +39,8 @@ unsigned links_peer_lanes(const struct links *l, uint32_t node)
 bool links_node_is(const struct links *l, uint32_t node, enum link_state state)
 {
     if (node == l->o.node_id || l->o.clocks == NULL) {
-        return (get_own_states(l) & state) != 0;
+        unsigned copy_states = node == l->o.node_id ? links_copies_states(l) : 0;
+        return ((get_own_states(l) | copy_states) & state) != 0;
     }
     uint32_t slot = __atomic_load_n(states_slot(l->o.clocks, node), __ATOMIC_RELAXED);
     return slot >> 8 == node && (slot & state) != 0;
@@ -47,8 +49,8 @@ bool links_node_is(const struct links *l, uint32_t node, enum link_state state)
 void links_note_states(const struct links_peer *p, unsigned states)
 {
     if (p->links->o.lane == 0 && p->links->o.clocks != NULL) {
-        __atomic_store_n(states_slot(p->links->o.clocks, p->node),
-                         p->node << 8 | (states & LINK_STATES), __ATOMIC_RELAXED);
+        __atomic_store_n(states_slot(p->links->o.clocks, p->node), p->node << 8 | states,
+                         __ATOMIC_RELAXED);
     }
 }
 
@@ -61,6 +63,7 @@ void links_timing_fill(struct links_peer *p, struct link_message *alive)
     }
     s->echo_us = 0;
     alive->flags |= get_own_states(p->links);
+    alive->c = links_copies_states(p->links);
 }
 
 static void add_sample(struct links_peer *p, uint64_t rtt_us)
@@ -90,7 +93,7 @@ void links_timing_receive(struct links_peer *p, const struct link_message *alive
             s->has_clock = true;
         }
     }
-    links_note_states(p, alive->flags);
+    links_note_states(p, (alive->flags & LINK_STATES) | (alive->c & LINK_COPY_STATES));
 }
 
 bool links_get_timing(const struct links *l, uint32_t node, struct link_timing *out)

@@ -9,6 +9,7 @@
 #include <stdlib.h>
 
 #include "raft/group_impl.h"
+#include "raft/links_copies.h"
 
 enum {
     REQUEST_BYTES_MIN = 128 << 10,
@@ -21,6 +22,7 @@ enum {
     QUEUE_DELAY_MS = 100,
     TARGET_LATENCY_MAX_MS = 500,
     OVERTAKEN_MS = 1000,
+    OTHER_LANE_FACTOR = 10, /* lengthens the timeout while a response may wait on another lane */
     LATENCY_MAX_MS = 15000,
     FORGET_MS = 10000 /* an unused source starts again with the smallest window */
 };
@@ -185,9 +187,11 @@ static void expire_requests(struct groups *gs, struct seed_source *s)
 {
     bool up = links_peer_up(gs->links, s->node);
     bool in_transit = links_is_delivering(gs->links, s->node, LINK_CLASS_SEED);
+    bool elsewhere = links_node_is_seeding(gs->links, s->node);
+    unsigned idle_ms = in_transit ? 0 : gs->tick_ms / (elsewhere ? OTHER_LANE_FACTOR : 1);
     for (struct seed_request *r = TAILQ_FIRST(&s->sent), *next; r != NULL; r = next) {
         next = TAILQ_NEXT(r, others);
-        r->idle_ms += in_transit && !r->overtaken ? 0 : gs->tick_ms;
+        r->idle_ms += r->overtaken ? gs->tick_ms : idle_ms;
         if (!up || r->idle_ms > GROUP_SEED_RETRY_MS + 2 * s->latency_ms) {
             shrink_window(s, r->expected_bytes);
             seed_queue_cancel(r);

@@ -1,6 +1,7 @@
 /* Links alone: order, chunks, overtaking, bounds, reconnecting, the detector. Two nodes of the fixture without groups; a hook takes what arrives. */
 #include "tests/unit/raft/raft_fixture.h"
 
+#include "raft/links_copies.h"
 #include "raft/links_impl.h"
 #include "storage/tls/env_tls_conn.h"
 
@@ -107,6 +108,8 @@ static void big_done(struct link_send *s)
     free(b);
 }
 
+static struct link_send send_as; /* the class and the urgency of the next records */
+
 static void send_big(struct links *l, uint64_t group, uint64_t a, uint32_t len, int *ended)
 {
     struct big *b = xcalloc(1, sizeof *b);
@@ -117,6 +120,8 @@ static void send_big(struct links *l, uint64_t group, uint64_t a, uint32_t len, 
     b->iov = (struct iovec){p, len};
     b->ended = ended;
     b->s.message = (struct link_message){.type = LINK_SEED_DATA, .group = group, .a = a, .payload_len = len};
+    b->s.traffic = send_as.traffic;
+    b->s.urgency = send_as.urgency;
     b->s.parts = &b->iov;
     b->s.n_parts = 1;
     b->s.done = big_done;
@@ -144,6 +149,78 @@ STORY(keeps_order)
     run_ms(w, 2000);
     CHECK(ended == (int)sent && ends[1].bad == 0);
     CHECK(ends[1].received == 400);
+}
+
+/* Paced entries and the records that follow them stay in order, also around a large record. */
+STORY(paced_copies_keep_order)
+{
+    struct world *w = two_ends(31);
+    copy_budget_set_limit(&ends[0].clocks.copy_budget, 8 << 20);
+    int ended = 0, sent = 1;
+    for (uint64_t a = 1; a <= 1000; a++) {
+        uint64_t g = 1 + sim_random(w->sim) % 5, kind = sim_random(w->sim) % 3;
+        send_as.traffic = kind == 0 ? LINK_CLASS_BACKLOG : LINK_CLASS_LIVE;
+        if (kind < 2 && links_has_capacity(ends[0].l, 2, send_as.traffic)) {
+            send_big(ends[0].l, g, a, 1 + (uint32_t)(sim_random(w->sim) % 400000), &ended);
+            sent++;
+        } else {
+            links_post(ends[0].l, 2,
+                       &(struct link_message){.type = LINK_READ_INDEX, .group = g, .a = a});
+        }
+        if (a == 500) {
+            send_big(ends[0].l, 9, a, LINKS_LARGE_MIN, &ended);
+        }
+        run_ms(w, a % 4 == 0 ? 30 : 0);
+    }
+    run_ms(w, 2000);
+    CHECK(ended == sent && ends[1].bad == 0 && ends[1].received == 1001);
+    const struct links_peer *p = links_peer_find(ends[0].l, 2);
+    CHECK(p->bulk_bytes[LINK_CLASS_LIVE] == 0 && p->bulk_bytes[LINK_CLASS_BACKLOG] == 0);
+}
+
+/* A group's new entries wait for its own missed ones, and for no other copy. */
+STORY(entries_overtake_paced_copies)
+{
+    struct world *w = two_ends(31);
+    copy_budget_set_limit(&ends[0].clocks.copy_budget, 1 << 20);
+    int ended = 0;
+    send_as.traffic = LINK_CLASS_BACKLOG;
+    send_big(ends[0].l, 1, 1, 200000, &ended);
+    send_as.traffic = LINK_CLASS_SEED;
+    send_big(ends[0].l, 2, 1, 2 << 20, &ended);
+    send_as.traffic = LINK_CLASS_LIVE;
+    send_big(ends[0].l, 1, 2, 100000, &ended);
+    send_big(ends[0].l, 3, 1, 500000, &ended);
+    run_ms(w, 20);
+    CHECK(ends[1].last[3] == 1 && ends[1].last[1] == 0);
+    run_ms(w, 200);
+    CHECK(ends[1].last[1] == 2 && ends[1].last[2] == 0);
+    links_expedite_copies(ends[0].l, 0, 2);
+    run_ms(w, 20);
+    CHECK(ends[1].last[2] == 1 && ended == 4 && ends[1].bad == 0);
+}
+
+/* Two lanes of one node share its budget. The routine copy waits, but never stalls. */
+STORY(urgent_copies_go_first)
+{
+    struct world *w = two_ends(31);
+    struct links_options o = ends[0].l->o;
+    struct links *second;
+    o.lane = 1;
+    CHECK(links_open(&second, &o) == 0);
+    links_set_peer(second, 2, w->nodes[1].name, FIX_PORT);
+    run_ms(w, 100);
+    copy_budget_set_limit(&ends[0].clocks.copy_budget, 2 << 20);
+    int ended = 0;
+    send_as.traffic = LINK_CLASS_SEED;
+    send_big(second, 1, 1, 2 << 20, &ended);
+    send_as.urgency = LINK_COPY_URGENT;
+    send_big(ends[0].l, 2, 1, 2 << 20, &ended);
+    run_ms(w, 700);
+    struct links_stats routine, urgent;
+    links_stats(second, &routine);
+    links_stats(ends[0].l, &urgent);
+    CHECK(urgent.copy_bytes > 1300000 && routine.copy_bytes < 100000 && routine.copy_bytes > 30000);
 }
 
 /* Small messages of other groups overtake a large one. */
@@ -573,7 +650,11 @@ STORY(a_slow_handshake_gets_more_time_than_an_unreachable_peer)
 int main(int argc, char **argv)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(keeps_order), cmocka_unit_test(small_ones_overtake), cmocka_unit_test(long_records_go_whole_on_a_quick_line), cmocka_unit_test(bounds),
+        cmocka_unit_test(keeps_order),
+        cmocka_unit_test(paced_copies_keep_order),
+        cmocka_unit_test(entries_overtake_paced_copies),
+        cmocka_unit_test(urgent_copies_go_first),
+        cmocka_unit_test(small_ones_overtake), cmocka_unit_test(long_records_go_whole_on_a_quick_line), cmocka_unit_test(bounds),
         cmocka_unit_test(reconnects),  cmocka_unit_test(silence),             cmocka_unit_test(positions),
         cmocka_unit_test(chunks_of_chunks_are_refused), cmocka_unit_test(a_late_loop_accuses_nobody),
         cmocka_unit_test(the_last_records_memory_may_be_taken), cmocka_unit_test(last_words_of_a_peer),

@@ -76,6 +76,8 @@ struct pending_put {
 };
 
 struct load {
+    /* Zero means 1 KiB, every PUT_EVERY_MS, to all streams and shards. */
+    unsigned bytes, every_ms, first_stream, first_shard, shards;
     struct client *clients[NODES];
     struct pending_put puts[PUTS_MAX];
     uint64_t turn, next_ms;
@@ -119,9 +121,9 @@ static inline void advance_put(struct world *w, struct load *load, struct pendin
     if (put->client == NULL) {
         put->client = now_ms(w) >= put->retry_ms ? find_client(w, load, put->group) : NULL;
         if (put->client != NULL) {
-            put->correlation =
-                send_put(put->client,
-                         cluster_map_shard_by_group(await_controller(w)->map, put->group), 1024);
+            put->correlation = send_put(
+                put->client, cluster_map_shard_by_group(await_controller(w)->map, put->group),
+                load->bytes != 0 ? load->bytes : 1024);
         }
         return;
     }
@@ -145,13 +147,16 @@ static inline void forget_replies(struct client *c)
 static inline void begin_put(struct world *w, struct load *load)
 {
     const struct cluster_map *map = await_controller(w)->map;
-    const struct map_stream *s = cluster_map_at(map, (unsigned)(load->turn % map->n_streams));
+    unsigned streams = map->n_streams - load->first_stream;
+    const struct map_stream *s =
+        cluster_map_at(map, load->first_stream + (unsigned)(load->turn % streams));
+    unsigned shards = load->shards != 0 ? load->shards : s->n_shards;
+    uint64_t shard = load->first_shard + load->turn / streams % shards;
     struct pending_put *put = &load->puts[load->turn % PUTS_MAX];
     load->latencies[LATENCY_MAX_MS] += put->group != 0; /* the previous one has timed out */
-    *put = (struct pending_put){.group = s->shards[load->turn / map->n_streams % s->n_shards].group,
-                                .began_ms = now_ms(w)};
+    *put = (struct pending_put){.group = s->shards[shard].group, .began_ms = now_ms(w)};
     load->turn++;
-    load->next_ms = now_ms(w) + PUT_EVERY_MS;
+    load->next_ms = now_ms(w) + (load->every_ms != 0 ? load->every_ms : PUT_EVERY_MS);
 }
 
 /* Runs the world. Unless `load` is NULL, the shards get puts in turn, at a fixed rate. */
