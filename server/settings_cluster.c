@@ -3,6 +3,7 @@
 
 #include <stdio.h>
 #include <stdlib.h>
+#include <string.h>
 
 #include "proto/base.h"
 #include "proto/error.h"
@@ -72,6 +73,11 @@ int settings_check_changeable(const char *name, char err[ERR_MAX])
                                         "unknown setting \"%.60s\"; 'sluice cluster config' lists "
                                         "the cluster's settings",
                                         name);
+    }
+    if (strcmp(name, "seed-rate") == 0) {
+        return err_code(SLUICE_E_INVALID, err,
+                        "setting seed-rate belongs to each node, and limits each of its lanes: to "
+                        "limit copies while the cluster runs, set copy-rate instead");
     }
     if (t->applies < APPLIES_CLUSTER) {
         return err_code(SLUICE_E_INVALID, err,

@@ -1,7 +1,9 @@
 /* catch_up.c: see catch_up.h. */
 #include "server/control/catch_up.h"
 
+#include "raft/links_timing.h"
 #include "server/control/controller_impl.h"
+#include "server/settings_cluster.h"
 
 enum { SAMPLE_INTERVAL_MS = 1000, STEADY_SAMPLES = 4 };
 
@@ -71,4 +73,22 @@ void catch_up_tick(struct controller *c)
         catch_up_add_sample(&n->catch_up, (struct catch_up_sample){now, bytes[i]});
         c->any_catches_up |= bytes[i] > 0;
     }
+}
+
+bool catch_up_limit_note(const struct controller *c, char note[ERR_MAX])
+{
+    unsigned limited = 0;
+    for (unsigned i = 0; c->map != NULL && i < c->map->n_nodes; i++) {
+        limited += links_node_is(groups_links(c->o.groups), c->map->nodes[i].id, LINK_AT_COPY_RATE);
+    }
+    if (limited == 0 || c->settings->copy_rate == 0) {
+        return false;
+    }
+    char value[SETTING_VALUE_MAX];
+    settings_format(c->settings, "copy-rate", value);
+    err_set(note,
+            "copy-rate = %s holds back the copies of %u node%s: lift the limit with 'sluice "
+            "cluster config set copy-rate 0'",
+            value, limited, limited == 1 ? "" : "s");
+    return true;
 }

@@ -3,7 +3,10 @@
 #ifndef SLUICE_CONTROL_CATCH_UP_H
 #define SLUICE_CONTROL_CATCH_UP_H
 
+#include <stdbool.h>
 #include <stdint.h>
+
+#include "proto/util/err.h"
 
 struct controller;
 
@@ -23,5 +26,7 @@ uint64_t catch_up_bytes(const struct catch_up *x);
 /* Returns the remaining time at the rate at which the node has recently gained on the writers, or 0
  * if it has not gained. */
 uint64_t catch_up_seconds(const struct catch_up *x);
+/* Returns true, and writes the status's note, if copy-rate holds back the copies of any node. */
+bool catch_up_limit_note(const struct controller *c, char note[ERR_MAX]);
 
 #endif

@@ -260,7 +260,7 @@ void call_status(struct call *call)
     reply.cluster_id = (ProtobufCBinaryData){.len = 16, .data = (uint8_t *)c->o.node->identity.cluster_id};
     struct node_infos *nodes = xcalloc(1, sizeof *nodes);
     struct listener_messages *listeners = xcalloc(NODES_MAX, sizeof *listeners);
-    char *notes[NOTES_MAX + 4];
+    char *notes[NOTES_MAX + 5];
     const struct cluster_map *map = controller_ready(c) ? controller_fresh_map(c) : c->map;
     bool majority = map == NULL || controller_majority(c, map);
     if (map != NULL) {
@@ -310,6 +310,10 @@ void call_status(struct call *call)
     char links_note[ERR_MAX];
     if (controller_links_note(c, links_note)) {
         notes[reply.n_notes++] = links_note;
+    }
+    char copies_note[ERR_MAX];
+    if (catch_up_limit_note(c, copies_note)) {
+        notes[reply.n_notes++] = copies_note;
     }
     reply.notes = notes;
     call_answer(call, FRAME_CLUSTER_STATUS_REPLY, &reply);

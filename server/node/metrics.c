@@ -117,6 +117,16 @@ static void add_histogram(struct metrics_histogram *sum, const struct metrics_hi
     X(reconnects, "link_reconnects_total", "counter", "Reconnections to other nodes.") \
     X(failed, "links_failed", "gauge", \
       "Nodes that this node cannot reach directly, although another node can.") \
+    X(copy_bytes, "copy_sent_bytes_total", "counter", \
+      "Bytes sent to replicas that are catching up.") \
+    X(copy_budget, "copy_budget_bytes_per_second", "gauge", \
+      "Rate at which the node may send to replicas that are catching up, or 0 without a limit.") \
+    X(copy_limited_by_latency, "copy_limited_by_latency", "gauge", \
+      "1 while the node holds copies back to keep the commit latency low, otherwise 0.") \
+    X(copy_limited_by_copy_rate, "copy_limited_by_copy_rate", "gauge", \
+      "1 while the setting copy-rate holds the node's copies back, otherwise 0.") \
+    X(copy_limited_by_seed_rate, "copy_limited_by_seed_rate", "gauge", \
+      "Lanes whose copies the setting seed-rate holds back.") \
     X(queued, "link_queued_bytes", "gauge", "Bytes queued to be sent to other nodes.")
 #define NODE_METRICS(X) \
     X(incarnation, "incarnation", "gauge", \

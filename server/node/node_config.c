@@ -174,6 +174,7 @@ static void update_settings(struct node_config *x)
     copy_changes(x, next);
     free(next);
     compare_region(x);
+    copy_budget_set_limit(&n->clocks.copy_budget, x->settings.copy_rate);
     for (unsigned i = 0; i < n->shared.n_lanes; i++) {
         struct settings *copy = xmalloc(sizeof *copy);
         *copy = x->settings;
@@ -210,6 +211,7 @@ void node_config_open(struct node *n)
     x->saved_version = map_config_version(x->stored);
     compute_settings(x, &x->settings);
     compare_region(x);
+    copy_budget_set_limit(&n->clocks.copy_budget, x->settings.copy_rate);
 }
 
 void node_config_close(struct node *n)

@@ -110,6 +110,9 @@ int config_check_change(struct call *call, const Sluice__ConfigChange *m, const 
     bool is_retention = strcmp(m->name, "kafka-retention-ms") == 0 ||
                         strcmp(m->name, "kafka-offsets-retention-ms") == 0;
     call->level = is_retention ? FEATURE_LEVEL_KAFKA_RETENTION : FEATURE_LEVEL_CONFIG;
+    if (strcmp(m->name, "copy-rate") == 0) {
+        call->level = FEATURE_LEVEL_RECOVERY; /* older nodes would ignore the limit */
+    }
     *err = call->reason;
     if (m->unset) {
         return settings_check_changeable(m->name, call->reason);

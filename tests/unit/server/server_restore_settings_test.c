@@ -115,7 +115,7 @@ static void test_only_valid_and_harmless_commands_are_repeated(void **state)
         {"replace-after-s", "!0", "300", NULL},     {"direct-bytes", "!1024MiB", "4GiB", "1GiB"},
         {"direct-bytes", "!4096MiB", "4GiB", NULL}, {"time-scale", "!9", "10", "9"},
         {"time-scale", "!10", "9", NULL},           {"encryption", "!true", "false", "true"},
-        {"encryption", "!false", "true", NULL},
+        {"encryption", "!false", "true", NULL},     {"copy-rate", "!20MiB", "0", "20MiB"},
     };
     static struct settings defaults;
     settings_defaults(&defaults);
