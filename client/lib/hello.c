@@ -118,12 +118,16 @@ const char *hello_accept_reply(struct node *n, const struct answer *a)
     return error;
 }
 
-/* Every node that can be reached has refused us, and more than once. */
-static bool nobody_left(const struct sluice_client *c)
+/* Every node that can be reached has refused us, and more than once. A removed node does not speak
+ * for the cluster, so a client that has been connected also waits for the unreachable ones. */
+static bool nobody_left(const struct sluice_client *c, int code)
 {
+    static const uint8_t no_cluster[sizeof c->cluster_id];
+    bool waits =
+        code == SLUICE_E_REFUSED && memcmp(c->cluster_id, no_cluster, sizeof no_cluster) != 0;
     bool refused = false;
     for (const struct node *n = c->nodes; n != NULL; n = n->next) {
-        if (n->refusals == 1 || (n->refusals == 0 && n->failures == 0)) {
+        if (n->refusals == 1 || (n->refusals == 0 && (n->failures == 0 || waits))) {
             return false;
         }
         refused = refused || n->refusals > 1;
@@ -141,5 +145,5 @@ int hello_refused(struct node *n, const struct answer *a)
     if (++known->refusals == 1) {
         n->silent_until_ns = env_now_ns(n->client->env) + (uint64_t)REFUSED_REST_MS * 1000000u;
     }
-    return nobody_left(n->client) ? a->code : SLUICE_E_NO_CONNECTION;
+    return nobody_left(n->client, a->code) ? a->code : SLUICE_E_NO_CONNECTION;
 }

@@ -43,6 +43,32 @@ static void test_only_removed_nodes_are_known(void **state)
     load_close(l);
 }
 
+static void test_a_removed_node_does_not_end_an_outage_of_the_others(void **state)
+{
+    (void)state;
+    struct fake *f = fake_open(1);
+    for (unsigned i = 0; i < FAKE_NODES; i++) {
+        f->nodes[i].cluster_id[0] = 1;
+    }
+    fake_lead(f, 0, 2);
+    struct load *l = load_open(f, 10, NULL, NULL);
+    fake_finish(f);
+    for (unsigned i = 0; i < FAKE_NODES; i++) {
+        fake_node_kill(&f->nodes[i]);
+    }
+    f->nodes[0].removed = true;
+    fake_node_start(&f->nodes[0]);
+    l->total = 20;
+    feed(l);
+    assert_true(fake_run(f, 3000));
+    assert_true(f->nodes[0].refused > 1);
+    fake_node_start(&f->nodes[1]);
+    fake_node_start(&f->nodes[2]);
+    fake_finish(f);
+    assert_int_equal(l->acked, 20);
+    load_close(l);
+}
+
 static void test_none_is_left(void **state)
 {
     (void)state;
@@ -241,6 +267,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_one_wrong_node_is_passed_by),
         cmocka_unit_test(test_a_removed_node_is_passed_by), cmocka_unit_test(test_only_removed_nodes_are_known), cmocka_unit_test(test_none_is_left),
+        cmocka_unit_test(test_a_removed_node_does_not_end_an_outage_of_the_others),
         cmocka_unit_test(test_each_node_is_asked_twice),
         cmocka_unit_test(test_another_cluster_is_used_only_once_the_first_is_gone),
         cmocka_unit_test(test_a_node_that_moves_takes_one_place),
