@@ -154,8 +154,9 @@ enum {
     REPLAY_MARK_LEVEL = 17,         /* all workers know client/common/replay_mark.h */
     FEATURE_LEVEL_VIEW_TABLES = 17, /* StreamColumns.table_key */
 
-    FEATURE_LEVEL_DECISIONS = 18, /* a transactional id's item has its earlier decisions */
-    FEATURE_LEVEL_RECOVERY = 18,  /* ClusterRecover */
+    FEATURE_LEVEL_DECISIONS = 18,   /* a transactional id's item has its earlier decisions */
+    FEATURE_LEVEL_KAFKA_READS = 18, /* they pause scaling */
+    FEATURE_LEVEL_RECOVERY = 18,    /* ClusterRecover */
 };
 
 #endif

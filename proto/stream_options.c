@@ -2,6 +2,7 @@
 #include "proto/stream_options.h"
 
 #include <inttypes.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -37,6 +38,12 @@ static const struct stream_option options[] = {
      .after_creation = true, .level = FEATURE_LEVEL_SCALING_LIMITS,
      .permission = "kinesis:UpdateStreamMode", .label = "max shards", .unit = "in on-demand mode",
      .title = "Maximum open shards"},
+    {"kafka-splits", "on-request|automatic",
+     "whether an on-demand stream adds partitions by itself while Kafka clients read it; that "
+     "moves keys, and their consumers can skip records",
+     "on-request", CHOICE("on-request", "automatic"), .field = "kafka_splits",
+     .on_demand_only = true, .after_creation = true, .level = FEATURE_LEVEL_KAFKA_READS,
+     .permission = "kinesis:UpdateStreamMode", .label = "splits", .unit = "under Kafka readers"},
     {"reset-peak", NULL, "forget the peak load of the last 30 days, so that idle shards merge",
      .type = STREAM_OPTION_SWITCH, .max = 1, .field = "reset_peak",
      .level = FEATURE_LEVEL_SCALING_LIMITS, .permission = "kinesis:UpdateStreamMode",
@@ -142,6 +149,16 @@ uint64_t stream_option_of(const struct stream_option *o, const Sluice__StreamInf
         value = get_field(&s->base, o->field);
     }
     return value;
+}
+
+const char *stream_option_format(const struct stream_option *o, uint64_t value,
+                                 char text[STREAM_OPTION_TEXT_MAX])
+{
+    if (o->type == STREAM_OPTION_CHOICE && value >= 1 && value <= o->max) {
+        return o->choices[value - 1];
+    }
+    snprintf(text, STREAM_OPTION_TEXT_MAX, "%" PRIu64, value);
+    return text;
 }
 
 bool stream_options_check(const Sluice__StreamUpdate *m, unsigned *level, char err[ERR_MAX])

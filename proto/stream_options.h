@@ -27,7 +27,7 @@ enum stream_option_type {
     STREAM_OPTION_RETENTION /* has several fields, and a parser of its own */
 };
 
-enum { STREAM_OPTIONS_MAX = 24, STREAM_OPTION_CHOICES_MAX = 3 };
+enum { STREAM_OPTIONS_MAX = 24, STREAM_OPTION_CHOICES_MAX = 3, STREAM_OPTION_TEXT_MAX = 24 };
 
 struct stream_option {
     /* The command line. Without a flag, only the APIs have the setting. */
@@ -66,6 +66,9 @@ bool stream_option_get(const struct stream_option *o, const Sluice__StreamUpdate
 void stream_option_set(const struct stream_option *o, Sluice__StreamUpdate *m, uint64_t value);
 /* Returns a stream's value for an option with a `unit` or a `config`; 0 if it has none. */
 uint64_t stream_option_of(const struct stream_option *o, const Sluice__StreamInfo *s);
+/* Returns the name of a choice, or else the number, which it writes to `text`. */
+const char *stream_option_format(const struct stream_option *o, uint64_t value,
+                                 char text[STREAM_OPTION_TEXT_MAX]);
 
 /* Raises *level to what the update's options need. Returns false if a value is out of range. */
 bool stream_options_check(const Sluice__StreamUpdate *m, unsigned *level, char err[ERR_MAX]);

@@ -190,8 +190,9 @@ static void stream_reshard(struct actions *a)
     const Sluice__StreamReshard *m = (const Sluice__StreamReshard *)a->message;
     a->subject.account = m->account;
     a->subject.stream = m->name;
-    if (m->kind == SLUICE__STREAM_RESHARD__KIND__KAFKA_WRITE) {
-        need(a, actions_of_shard(FRAME_PUT));
+    bool reads = m->kind == SLUICE__STREAM_RESHARD__KIND__KAFKA_READ;
+    if (reads || m->kind == SLUICE__STREAM_RESHARD__KIND__KAFKA_WRITE) {
+        need(a, actions_of_shard(reads ? FRAME_FETCH : FRAME_PUT));
         return;
     }
     need(a, m->kind == SLUICE__STREAM_RESHARD__KIND__SPLIT ? &split : m->kind == SLUICE__STREAM_RESHARD__KIND__MERGE ? &merge : &count);

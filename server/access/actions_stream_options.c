@@ -1,7 +1,6 @@
 /* actions_stream_options.c: see actions_stream_options.h. */
 #include "server/access/actions_stream_options.h"
 
-#include <inttypes.h>
 #include <string.h>
 
 #include "proto/base.h"
@@ -27,7 +26,8 @@ void actions_require_stream_options(struct actions *a, const Sluice__StreamUpdat
         if (is_set && o->label != NULL) {
             strbuf_printf(&detail, "%s%s", detail.len > 0 ? ", " : "", o->label);
             if (o->type != STREAM_OPTION_SWITCH) {
-                strbuf_printf(&detail, " %" PRIu64, value);
+                char text[STREAM_OPTION_TEXT_MAX];
+                strbuf_printf(&detail, " %s", stream_option_format(o, value, text));
             }
         }
         /* As in Kinesis, UpdateStreamMode can also set the warm throughput. */

@@ -196,7 +196,7 @@ struct stream_stats {
     bool on_demand;
     uint64_t capacity; /* bytes per second; only on demand */
     uint64_t bytes_per_s, records_per_s, throttled_per_s;
-    uint32_t open, closed, hot_keys, max_shards, overloaded;
+    uint32_t open, closed, hot_keys, max_shards, overloaded, held_back;
     uint64_t decided[SCALING_REASON_LAST + 1];
 };
 /* Of the first settings.stream_metrics streams by account and name; malloc'ed, *n of them. NULL on any other node than the controller's leader. */

@@ -239,10 +239,12 @@ static int check_reshard(struct call *call, void *message, const char **why)
 {
     const Sluice__StreamReshard *m = message;
     if (m->kind > SLUICE__STREAM_RESHARD__KIND__COUNT) {
-        call->level = FEATURE_LEVEL_KAFKA;
+        call->level = m->kind == SLUICE__STREAM_RESHARD__KIND__KAFKA_READ
+                          ? FEATURE_LEVEL_KAFKA_READS
+                          : FEATURE_LEVEL_KAFKA;
     }
-    if ((unsigned)m->kind > SLUICE__STREAM_RESHARD__KIND__KAFKA_WRITE ||
-        (m->kind == SLUICE__STREAM_RESHARD__KIND__KAFKA_WRITE && !is_from_node(call))) {
+    if ((unsigned)m->kind > SLUICE__STREAM_RESHARD__KIND__KAFKA_READ ||
+        (m->kind >= SLUICE__STREAM_RESHARD__KIND__KAFKA_WRITE && !is_from_node(call))) {
         return invalid(why, "unknown kind of reshard");
     }
     return m->hash.len != 0 && m->hash.len != 16 ? invalid(why, "a hash key must have 16 bytes")

@@ -9,6 +9,7 @@
 #include "server/control/placement/placement.h"
 #include "server/control/placement/stream_replicas.h"
 #include "server/control/streams/migration_progress.h"
+#include "server/control/streams/scaling_pause.h"
 #include "server/control/streams/streams.h"
 #include "server/tiering/control/store_control.h"
 #include "proto/unpack.h"
@@ -171,6 +172,9 @@ void controller_fill_stream(Sluice__StreamInfo *info, const struct cluster_map *
     info->metrics = s->metrics;
     info->warm_mibps = s->warm_mibps;
     info->max_shards = map_scaling_limits(s->scaling).max_shards;
+    if (map_scaling_limits(s->scaling).ignores_readers) {
+        info->kafka_splits = SLUICE__KAFKA_SPLITS__KAFKA_SPLITS_AUTOMATIC;
+    }
     info->consumers = s->n_consumers;
     if (s->key_name != NULL) {
         info->key = s->key_name;
@@ -223,6 +227,7 @@ static void describe_stream(struct call *call, const struct map_stream *s, uint8
     struct tag_infos tags = {0}, configs = {0};
     Sluice__TopicSettings topic;
     Sluice__MigrationProgress progress;
+    struct scaling_pause pause;
     struct stream_declaration declaration = {0};
     struct node_infos *nodes = xcalloc(1, sizeof *nodes);
     if (s != NULL) {
@@ -240,8 +245,9 @@ static void describe_stream(struct call *call, const struct map_stream *s, uint8
             migration_progress_record(call->c, s, m->progress);
         }
         info.migration_progress = migration_progress_get(call->c, s, &progress) ? &progress : NULL;
-        if (s->on_demand && s->scaling_paused_until_ms > env_wall_ms(call->c->o.env)) {
-            info.scaling_paused_until_ms = s->scaling_paused_until_ms;
+        if (scaling_pause_describe(&pause, s, env_wall_ms(call->c->o.env), NULL)) {
+            info.scaling_pause = &pause.message;
+            info.scaling_paused_until_ms = pause.message.until_ms;
         }
         reply.feature_level = call->c->map->level;
         reply.stream = &info;

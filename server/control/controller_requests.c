@@ -299,6 +299,7 @@ static void lead_update(struct call *call)
         memcpy(e.stream_id, s->id, 16);
         e.set_max_shards = m->set_max_shards;
         e.max_shards = m->max_shards;
+        e.kafka_splits = (uint8_t)m->kafka_splits;
         e.reset_peak = scaling_releases_capacity(c, m, s);
         int code = scaling_check_update(c, m, s, call->reason);
         if (code != SLUICE_E_OK) {

@@ -64,7 +64,8 @@ struct lane {
     struct routes routes;          /* which lane has which group; the same on every lane, kept up by messages */
     struct leader_hints *leaders;  /* server/lane/leader_hints.h; NULL: none */
     struct leader_hints *out_of_sync; /* replicas that lag, in that format; NULL: none */
-    uint64_t write_notice_ms[32];  /* rate limits of server/control/streams/write_notice.h */
+    /* The rate limits of server/control/streams/use_notice.h. */
+    uint64_t write_notice_ms[32], read_notice_ms[32];
     LIST_HEAD(, shard) shards;     /* the newest first */
     struct id_table by_group;      /* group -> struct shard */
     unsigned n_shards;

@@ -112,6 +112,11 @@
  *   NODE_LOST          u32 node
  *   SHARD_RECOVER      see recovery_record.h
  *
+ * That level also has Kafka's readers pause scaling.
+ *
+ *   STREAM_CHANGE      ... | [u8 kafka_splits, if it is set; the part of level 16 then precedes it]
+ *   PARTITION          has the op READ
+ *
  * Time and random choices ride in the entry; ids of groups and generations are given at apply from counters. */
 #ifndef SLUICE_CONTROLLER_ENTRY_H
 #define SLUICE_CONTROLLER_ENTRY_H
@@ -158,6 +163,7 @@ enum { RECORD_MAX_LEAST = 1 << 20, RECORD_MAX_MOST = 10 << 20, METRICS_ALL = 0x7
        RESOURCES_BYTES_MAX = 64 << 20 }; /* the last: tags and policies of a cluster, in all */
 enum retention_way { RETENTION_ANY = 0, RETENTION_UP = 1, RETENTION_DOWN = 2 };
 enum stream_mode { MODE_SAME = 0, MODE_PROVISIONED = 1, MODE_ON_DEMAND = 2 };
+enum kafka_splits { KAFKA_SPLITS_SAME = 0, KAFKA_SPLITS_ON_REQUEST = 1, KAFKA_SPLITS_AUTOMATIC = 2 };
 enum stream_distribution { DISTRIBUTION_SAME = 0, DISTRIBUTION_BY_KEYS = 1, DISTRIBUTION_AUTO = 2, DISTRIBUTION_KAFKA = 3 };
 /* A blank disk counts from 1 again. Its new life must lie above every earlier one, also above those that ended before the controller heard of them: so a blank life
  * begins this far above the highest known incarnation. */
@@ -188,7 +194,8 @@ enum partition_op {
     PARTITION_OP_ADD = 0,      /* raises the number of partitions to `target` */
     PARTITION_OP_WRITE = 1,    /* a producer writes to the partition `target` */
     PARTITION_OP_SUPERSEDE = 2, /* the shard `target` has filled retention_bytes */
-    PARTITION_OP_WRITE_KEYLESS = 3 /* as WRITE, but the records have no keys */
+    PARTITION_OP_WRITE_KEYLESS = 3, /* as WRITE, but the records have no keys */
+    PARTITION_OP_READ = 4           /* a Kafka client fetches from the stream */
 };
 
 struct controller_entry {
@@ -232,6 +239,7 @@ struct controller_entry {
     uint32_t warm_mibps, metrics_on, metrics_off;
     uint32_t max_shards;
     bool warm, set_max_shards, reset_peak;
+    uint8_t kafka_splits; /* enum kafka_splits */
     enum retention_way way;
     enum stream_mode mode;
     enum stream_distribution distribution; /* STREAM_CREATE_AUTO, STREAM_CHANGE_WITH */

@@ -32,10 +32,13 @@ static void encode_change(const struct controller_entry *e, struct out_buffer *o
     out_u32(out, e->metrics_off);
     out_u8(out, e->warm);
     out_u32(out, e->warm_mibps);
-    if (e->reset_peak || e->set_max_shards) {
+    if (e->reset_peak || e->set_max_shards || e->kafka_splits != 0) {
         out_u8(out, e->reset_peak);
         out_u8(out, e->set_max_shards);
         out_u32(out, e->max_shards);
+    }
+    if (e->kafka_splits != 0) {
+        out_u8(out, e->kafka_splits);
     }
 }
 
@@ -248,7 +251,12 @@ static void decode_change(struct controller_entry *e, struct cursor *c)
         e->reset_peak = cursor_bool(c);
         e->set_max_shards = cursor_bool(c);
         e->max_shards = cursor_u32(c);
-        c->bad |= (!e->reset_peak && !e->set_max_shards) || e->max_shards > STREAM_SHARDS_MAX;
+        if (!c->bad && c->left > 0) {
+            e->kafka_splits = cursor_u8(c);
+            c->bad |= e->kafka_splits == 0 || e->kafka_splits > KAFKA_SPLITS_AUTOMATIC;
+        }
+        c->bad |= (!e->reset_peak && !e->set_max_shards && e->kafka_splits == 0) ||
+                  e->max_shards > STREAM_SHARDS_MAX;
     }
     c->bad |= way > RETENTION_DOWN || e->limits > 2 || mode > MODE_ON_DEMAND;
     e->way = way;
@@ -410,7 +418,7 @@ void controller_entry_meta_decode(struct controller_entry *e, struct cursor *c)
     case CONTROLLER_PARTITION:
         cursor_bytes(c, e->stream_id, 16);
         e->partition_op = cursor_u8(c);
-        c->bad |= e->partition_op > PARTITION_OP_WRITE_KEYLESS;
+        c->bad |= e->partition_op > PARTITION_OP_READ;
         e->target = cursor_u32(c);
         e->time_ms = cursor_u64(c);
         break;

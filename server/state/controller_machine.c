@@ -281,6 +281,8 @@ static void dispatch(struct controller_machine *m, const struct controller_entry
         (e->access.holder[0] != '\0' && m->level < FEATURE_LEVEL_HOLDERS) ||
         ((e->set_max_shards || e->reset_peak || e->partition_op == PARTITION_OP_WRITE_KEYLESS) &&
          m->level < FEATURE_LEVEL_SCALING_LIMITS) ||
+        ((e->kafka_splits != 0 || e->partition_op == PARTITION_OP_READ) &&
+         m->level < FEATURE_LEVEL_KAFKA_READS) ||
         (e->spare_replica && m->level < FEATURE_LEVEL_SPARE_REPLICA) ||
         ((e->access.type == ACCESS_QUOTA || e->creator[0] != '\0') &&
          m->level < FEATURE_LEVEL_QUOTAS) ||

@@ -194,8 +194,11 @@ void machine_stream_change(struct controller_machine *m, const struct controller
         now.version++; /* shards hear of it through their own logs (rule F32) */
         s->settings = now;
     }
+    /* Under Kafka's readers, a repeated request also starts a warm-up that has had to wait. */
+    uint32_t warm_before =
+        m->time_ms < map_scaling_read_pause_end_ms(s->scaling) ? 0 : s->warm_mibps;
     bool warms_up =
-        e->warm && e->warm_mibps > s->warm_mibps && m->level >= FEATURE_LEVEL_SCALING_LIMITS;
+        e->warm && e->warm_mibps > warm_before && m->level >= FEATURE_LEVEL_SCALING_LIMITS;
     if (on_demand && (!s->on_demand || warms_up) && m->level >= FEATURE_LEVEL_SCALING) {
         map_scaling_began(&s->scaling, m->time_ms);
     }
@@ -205,6 +208,9 @@ void machine_stream_change(struct controller_machine *m, const struct controller
     s->warm_mibps = e->warm ? e->warm_mibps : s->warm_mibps;
     if (e->set_max_shards) {
         map_scaling_set_max(&s->scaling, e->max_shards);
+    }
+    if (e->kafka_splits != 0) {
+        map_scaling_ignore_readers(&s->scaling, e->kafka_splits == KAFKA_SPLITS_AUTOMATIC);
     }
     if (e->reset_peak) {
         map_scaling_reset_peak(&s->scaling);

@@ -141,6 +141,9 @@ void machine_partition(struct controller_machine *m, const struct controller_ent
     case PARTITION_OP_SUPERSEDE:
         r->code = supersede_predecessors(s, e->target);
         break;
+    case PARTITION_OP_READ:
+        map_scaling_record_readers(&s->scaling, e->time_ms);
+        return;
     }
     if (r->code != SLUICE_E_OK || e->time_ms == 0) {
         return;

@@ -26,7 +26,9 @@ static bool request_send(struct dev_stream_fault *t, enum frame_kind kind,
 static const char *reshard_obstacle(const Sluice__StreamInfo *s, enum dev_fault fault)
 {
     if (s->scaling_paused_until_ms != 0) {
-        return "does not scale, because Kafka producers have written keys to it";
+        return s->scaling_pause == NULL || s->scaling_pause->keyed_writes
+                   ? "does not scale, because Kafka producers have written keys to it"
+                   : "does not scale, because Kafka clients read it";
     }
     if (fault == DEV_FAULT_SPLIT) {
         bool full = s->on_demand && s->max_shards != 0 && s->shard_count >= s->max_shards;

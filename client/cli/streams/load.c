@@ -2,6 +2,8 @@
  * that follow from it. */
 
 #include "client/cli/cli.h"
+#include "client/cli/printable.h"
+#include "client/cli/streams/stream_topic.h"
 
 enum { ON_DEMAND_SHARDS_MIN = 4 }; /* minimum shard count of an on-demand stream */
 
@@ -184,7 +186,7 @@ static json_t *explain_json(const Sluice__StreamLoadReply *r)
                                         "kib_per_s", (json_int_t)r->peaks[i]->kib_per_s,
                                         "records_per_s", (json_int_t)r->peaks[i]->records_per_s));
     }
-    return json_pack("{s:b, s:I, s:I, s:I, s:I, s:o, s:o, s:o, s:o, s:o, s:o, s:I, s:I, s:I}",
+    return json_pack("{s:b, s:I, s:I, s:I, s:I, s:o, s:o, s:o, s:o, s:o, s:o, s:I, s:I, s:I, s:o}",
                      "on_demand", r->on_demand, "capacity_mibps", (json_int_t)r->capacity_mibps,
                      "wanted_shards", (json_int_t)r->wanted_shards, "open_shards",
                      (json_int_t)r->n_shards, "warm_mibps", (json_int_t)r->warm_mibps, "shards",
@@ -194,7 +196,8 @@ static json_t *explain_json(const Sluice__StreamLoadReply *r)
                      r->max_shards != 0 ? json_integer(r->max_shards) : json_null(),
                      "saved_capacity_s", (json_int_t)r->saved_capacity_s, "limit_percent",
                      (json_int_t)max_u64(r->limit_percent, 100), "needed_shards",
-                     (json_int_t)max_u64(r->needed_shards, r->wanted_shards));
+                     (json_int_t)max_u64(r->needed_shards, r->wanted_shards), "scaling_pause",
+                     stream_topic_pause_json(r->pause));
 }
 
 static void print_current_load(const Sluice__StreamLoadReply *r)
@@ -339,13 +342,34 @@ static bool is_warm_up_waiting(const Sluice__StreamLoadReply *r)
            r->now_ms >= last_ms + WARM_UP_GAP_MS;
 }
 
+static void print_pause(const Sluice__StreamLoadReply *r)
+{
+    const Sluice__ScalingPause *p = r->pause;
+    char until[32];
+    cli_time_text(r->paused_until_ms, until);
+    cli_print_line("Scaling is paused until %s because of %s.", until, stream_topic_pause_cause(p));
+    if (is_warm_up_waiting(r)) {
+        printf("The warm throughput of %u MiB/s waits for the end of the pause, because new shards "
+               "would move keys. To accept that, %s.\n",
+               r->warm_mibps,
+               p == NULL || p->keyed_writes ? "add Kafka partitions" : "set it again");
+    }
+    if (p != NULL && p->overloaded_shards > 0) {
+        cli_print_line("Shards that stay above the usual limits: %u. Readers that work shard by "
+                       "shard can fall behind. For more shards, %s.",
+                       p->overloaded_shards, p->remedy);
+    }
+}
+
 static void print_raised_limits(const Sluice__StreamLoadReply *r)
 {
+    const char *users = r->pause != NULL && r->pause->reads ? "clients" : "producers";
     if (r->limit_percent > 100 && r->max_shards == 0) {
-        printf("For Kafka producers, its shards now have practically no limits, because it has no "
-               "maximum.\n");
+        printf("For Kafka %s, its shards now have practically no limits, because it has no "
+               "maximum.\n",
+               users);
     } else if (r->limit_percent > 100) {
-        printf("For Kafka producers, each shard now has %.4g times the usual limits.\n",
+        printf("For Kafka %s, each shard now has %.4g times the usual limits.\n", users,
                r->limit_percent / 100.0);
     }
 }
@@ -383,13 +407,7 @@ static int run_explain(struct cli *c)
         }
         char until[32];
         if (r->paused_until_ms != 0) {
-            cli_time_text(r->paused_until_ms, until);
-            printf("Scaling is paused until %s because of Kafka writes.\n", until);
-            if (is_warm_up_waiting(r)) {
-                printf("The warm throughput of %u MiB/s waits for the end of the pause, because "
-                       "new shards would move keys. To accept that, add Kafka partitions.\n",
-                       r->warm_mibps);
-            }
+            print_pause(r);
         } else if (r->merges_paused_until_ms != 0) {
             cli_time_text(r->merges_paused_until_ms, until);
             printf("Merges are paused until %s because Kafka clients use the partitions.\n", until);

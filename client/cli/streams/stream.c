@@ -326,6 +326,7 @@ static int update(struct cli *c)
     }
     if (status == 0 && settings) {
         stream_topic_warn_unused(&topic, reply->stream);
+        stream_topic_warn_moved_keys(&m, reply->stream);
     }
     cli_free(plan);
     const char *changed = status == 0 && settings ? "other settings were" : NULL;

@@ -1,7 +1,6 @@
 /* stream_flags.c: see stream_flags.h. */
 #include "client/cli/streams/stream_flags.h"
 
-#include <inttypes.h>
 #include <string.h>
 
 #include "proto/feature_levels.h"
@@ -182,7 +181,9 @@ void stream_flags_print(const Sluice__StreamInfo *s)
     const struct stream_option *o;
     for (size_t i = 0; (o = stream_option_at(i)) != NULL; i++) {
         if (o->unit != NULL && stream_option_of(o, s) != 0) {
-            printf("%-12s%" PRIu64 " %s\n", o->label, stream_option_of(o, s), o->unit);
+            char text[STREAM_OPTION_TEXT_MAX];
+            printf("%-12s%s %s\n", o->label, stream_option_format(o, stream_option_of(o, s), text),
+                   o->unit);
         }
     }
 }
@@ -192,7 +193,14 @@ void stream_flags_add_json(json_t *to, const Sluice__StreamInfo *s)
     const struct stream_option *o;
     for (size_t i = 0; (o = stream_option_at(i)) != NULL; i++) {
         uint64_t value = stream_option_of(o, s);
-        if (o->unit != NULL && o->field != NULL) { /* the others are in "topic_settings" */
+        if (o->unit == NULL || o->field == NULL) {
+            continue; /* a `config` is in "topic_settings" */
+        }
+        if (o->type == STREAM_OPTION_CHOICE) {
+            char text[STREAM_OPTION_TEXT_MAX];
+            const char *name = value != 0 ? stream_option_format(o, value, text) : o->initial;
+            json_object_set_new(to, o->field, json_string(name));
+        } else {
             json_object_set_new(to, o->field,
                                 value != 0 ? json_integer((json_int_t)value) : json_null());
         }

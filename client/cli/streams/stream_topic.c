@@ -245,7 +245,11 @@ void stream_topic_print(const Sluice__StreamInfo *s)
     }
     if (s->scaling_paused_until_ms != 0) {
         cli_time_text(s->scaling_paused_until_ms, until);
-        printf("scaling     paused until %s because of Kafka writes\n", until);
+        cli_print_line("scaling     paused until %s because of %s", until,
+                       stream_topic_pause_cause(s->scaling_pause));
+    }
+    if (s->scaling_pause != NULL) {
+        cli_print_line("            for more shards, %s", s->scaling_pause->remedy);
     }
     const char *label = "settings";
     for (size_t i = 0; i < t->n_configs; i++) {
@@ -290,4 +294,28 @@ void stream_topic_add_json(json_t *to, const Sluice__StreamInfo *s)
     json_object_set_new(to, "topic_settings", settings);
     json_object_set_new(to, "scaling_paused_until",
                         s->scaling_paused_until_ms != 0 ? json_string(until) : json_null());
+    json_object_set_new(to, "scaling_pause", stream_topic_pause_json(s->scaling_pause));
+}
+
+const char *stream_topic_pause_cause(const Sluice__ScalingPause *p)
+{
+    return p != NULL ? p->cause : "Kafka writes"; /* older nodes know no other */
+}
+
+json_t *stream_topic_pause_json(const Sluice__ScalingPause *p)
+{
+    return p == NULL
+               ? json_null()
+               : json_pack("{s:I, s:b, s:b, s:s}", "until_ms", (json_int_t)p->until_ms,
+                           "keyed_writes", p->keyed_writes, "reads", p->reads, "remedy", p->remedy);
+}
+
+void stream_topic_warn_moved_keys(const Sluice__StreamUpdate *m, const Sluice__StreamInfo *s)
+{
+    if (m->warm_mibps > 0 && s != NULL && s->scaling_pause != NULL && s->scaling_pause->reads) {
+        fputs(
+            "warning: Kafka clients read this stream. Each shard that the warm throughput adds is "
+            "a new partition, so keys will move, as in Kafka\n",
+            stderr);
+    }
 }

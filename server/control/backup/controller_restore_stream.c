@@ -221,6 +221,12 @@ static int complete_stream(struct restore *x, const struct map_stream *s)
     declaration.formats = record_formats_are_plain(b->stream->formats) ? NULL : b->stream->formats;
     if (s->columns == NULL && (declaration.n_columns > 0 || declaration.formats != NULL)) {
         stream_declaration_propose(x->call, s, &declaration, NULL, stream_entry_applied);
+    } else if (b->stream->kafka_splits == SLUICE__KAFKA_SPLITS__KAFKA_SPLITS_AUTOMATIC &&
+               !map_scaling_limits(s->scaling).ignores_readers) {
+        struct controller_entry e = {.kind = CONTROLLER_STREAM_CHANGE,
+                                     .kafka_splits = KAFKA_SPLITS_AUTOMATIC};
+        memcpy(e.stream_id, s->id, sizeof e.stream_id);
+        call_propose(x->call, &e, stream_entry_applied);
     } else if (b->stream->max_shards != 0 && map_scaling_limits(s->scaling).max_shards == 0) {
         struct controller_entry e = {.kind = CONTROLLER_STREAM_CHANGE,
                                      .set_max_shards = true,

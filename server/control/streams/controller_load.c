@@ -7,6 +7,7 @@
 
 #include "proto/unpack.h"
 #include "server/control/controller_status.h"
+#include "server/control/streams/scaling_pause.h"
 #include "server/control/streams/stream_events.h"
 #include "server/control/streams/streams_impl.h"
 
@@ -27,6 +28,7 @@ struct stream_load_reply {
     Sluice__ScalingDecision *decision_list[SCALING_DECISIONS], *next_list[SCALING_STEPS_MAX];
     Sluice__StreamEvent events[STREAM_EVENTS_KEPT], *event_list[STREAM_EVENTS_KEPT];
     Sluice__HotKey event_keys[STREAM_EVENTS_KEPT];
+    struct scaling_pause pause;
 };
 
 static void add_shards(struct controller *c, const struct map_stream *s,
@@ -142,9 +144,6 @@ static void reply_with_load(struct call *call, const struct map_stream *s)
     x->reply.events = x->event_list;
     x->reply.on_demand = s->on_demand;
     x->reply.now_ms = controller_time(call->c);
-    if (s->on_demand && s->scaling_paused_until_ms > x->reply.now_ms) {
-        x->reply.paused_until_ms = s->scaling_paused_until_ms;
-    }
     const struct scaling_limits scaling = map_scaling_limits(s->scaling);
     x->reply.max_shards = scaling.max_shards;
     if (s->on_demand && scaling.merges_paused_until_ms > x->reply.now_ms) {
@@ -164,6 +163,10 @@ static void reply_with_load(struct call *call, const struct map_stream *s)
     struct scaling_plan plan;
     if (scaling_look(call->c, s, &in, &plan)) {
         add_plan(call->c, &in, &plan, x);
+        if (scaling_pause_describe(&x->pause, s, x->reply.now_ms, &in)) {
+            x->reply.pause = &x->pause.message;
+            x->reply.paused_until_ms = x->pause.message.until_ms;
+        }
         free((void *)(uintptr_t)in.shards);
     }
     call_answer(call, FRAME_STREAM_LOAD_REPLY, &x->reply);
@@ -199,6 +202,7 @@ static void collect_stream_stats(const struct controller *c, const struct map_st
 {
     uint32_t percent =
         map_scaling_limit_percent(s, c->settings->saved_capacity_s != 0, env_wall_ms(c->o.env));
+    bool is_paused = s->on_demand && env_wall_ms(c->o.env) < map_scaling_pause_end_ms(s);
     out->on_demand = s->on_demand;
     out->open = s->n_open;
     out->max_shards = map_scaling_limits(s->scaling).max_shards;
@@ -212,6 +216,7 @@ static void collect_stream_stats(const struct controller *c, const struct map_st
         struct scaling_shard is;
         scaling_look_at(c, s->open[i], &is);
         out->overloaded += is.overload_permille >= 10ull * percent;
+        out->held_back += is_paused && scaling_pause_holds_back(&is);
         out->hot_keys += scaling_held_by_key(&is);
         out->bytes_per_s += is.accepted_bytes_per_s;
         const struct actual_group *a = actual_group(c, s->open[i]->group);

@@ -41,8 +41,8 @@ const char *migration_check_reshard(const Sluice__StreamReshard *m, const struct
     if (!map_stream_is_migrating(s)) {
         return m->migration ? "the stream is not being migrated" : NULL;
     }
-    /* A front's notice of a write changes no shard of a stream with distribution KAFKA. */
-    bool allowed = m->kind == SLUICE__STREAM_RESHARD__KIND__KAFKA_WRITE ||
+    /* A front's notice changes no shard of a stream with distribution KAFKA. */
+    bool allowed = m->kind >= SLUICE__STREAM_RESHARD__KIND__KAFKA_WRITE ||
                    (m->kind == SLUICE__STREAM_RESHARD__KIND__PARTITIONS && m->migration);
     return allowed ? NULL : MIGRATION_REFUSAL;
 }

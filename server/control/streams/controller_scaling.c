@@ -2,7 +2,7 @@
 #include "server/control/limit_messages.h"
 #include "server/control/streams/stream_events.h"
 #include "server/control/streams/streams_impl.h"
-#include "server/control/streams/write_notice.h"
+#include "server/control/streams/use_notice.h"
 #include "server/state/reshard_plan.h"
 #include "server/state/accounts/stream_quota.h"
 
@@ -11,7 +11,7 @@ int scaling_check_shrinking(struct controller *c, const struct map_stream *s, ui
                             char err[ERR_MAX])
 {
     if (target >= reshard_open_count(s) ||
-        controller_time(c) >= write_notice_pause_end_ms(s, false)) {
+        controller_time(c) >= use_notice_write_pause_end_ms(s, false)) {
         return SLUICE_E_OK;
     }
     return err_code(SLUICE_E_INVALID, err,
@@ -24,7 +24,7 @@ void scaling_note_target(struct controller *c, const Sluice__StreamReshard *m,
                          const struct map_stream *s)
 {
     uint32_t most = (uint32_t)max_u64(m->target, s->n_open);
-    bool has_kafka_producers = write_notice_pause_end_ms(s, false) != 0;
+    bool has_kafka_producers = use_notice_write_pause_end_ms(s, false) != 0;
     stream_events_get_or_create(&c->rec.events, s)->partitions_max =
         m->split_first && !has_kafka_producers ? most + 1 + most / RESHARD_SHARDS_PER_SPARE : 0;
 }
@@ -52,7 +52,7 @@ static int check_warm_growth(struct controller *c, const struct map_stream *s, u
     if (more == 0) {
         return SLUICE_E_OK;
     }
-    if (controller_time(c) < write_notice_pause_end_ms(s, true)) {
+    if (controller_time(c) < use_notice_write_pause_end_ms(s, true)) {
         return err_code(
             SLUICE_E_INVALID, err,
             "stream %.64s cannot get this warm throughput: Kafka producers have written "
@@ -63,8 +63,15 @@ static int check_warm_growth(struct controller *c, const struct map_stream *s, u
     if (!limit_fits(c, 0, CHILDREN_MAX * more, "cannot add shards for this warm throughput", err)) {
         return SLUICE_E_LIMIT;
     }
-    bool fits = shard_quota_available(c->machine, s->account, s->creator, more, err) >= more;
-    return fits ? SLUICE_E_OK : SLUICE_E_LIMIT;
+    if (shard_quota_available(c->machine, s->account, s->creator, more, err) < more) {
+        return SLUICE_E_LIMIT;
+    }
+    if (controller_time(c) < map_scaling_read_pause_end_ms(s->scaling)) {
+        log_warn(c->o.log, "a warm throughput moves the keys of a stream that Kafka clients read",
+                 "stream=%s account=%s shards=%llu", s->name, s->account,
+                 (unsigned long long)shards);
+    }
+    return SLUICE_E_OK;
 }
 
 int scaling_check_update(struct controller *c, const Sluice__StreamUpdate *m,

@@ -6,7 +6,7 @@
 
 #include "proto/migration.h"
 #include "proto/util/err.h"
-#include "server/control/streams/write_notice.h"
+#include "server/control/streams/use_notice.h"
 #include "server/state/map/map_partitions.h"
 #include "server/state/scaling/scaling_plan.h"
 
@@ -162,7 +162,7 @@ static void reply_without_adding(struct call *call, const struct map_stream *s, 
     call_error(call, SLUICE_E_INVALID, err);
 }
 
-static void on_write_recorded(struct call *call, const struct controller_result *r)
+static void on_notice_recorded(struct call *call, const struct controller_result *r)
 {
     if (r->code != SLUICE_E_OK) {
         call_error(call, r->code, NULL);
@@ -179,14 +179,32 @@ bool reshard_is_of_partitions(const Sluice__StreamReshard *m, const struct map_s
            (m->kind == SLUICE__STREAM_RESHARD__KIND__COUNT && s->by_partition);
 }
 
+static void lead_read_notice(struct call *call, const struct map_stream *s)
+{
+    const struct settings *settings = call->c->settings;
+    uint64_t needed_ms = controller_time(call->c) + use_notice_read_pause_ms(settings);
+    if (map_scaling_limits(s->scaling).read_until_ms >= needed_ms) {
+        on_notice_recorded(call, &(struct controller_result){0}); /* another node was first */
+        return;
+    }
+    struct controller_entry e = {.kind = CONTROLLER_PARTITION, .partition_op = PARTITION_OP_READ};
+    e.time_ms = needed_ms + use_notice_margin_ms(settings);
+    memcpy(e.stream_id, s->id, sizeof e.stream_id);
+    call_propose(call, &e, on_notice_recorded);
+}
+
 void lead_partitions(struct call *call, const Sluice__StreamReshard *m, const struct map_stream *s)
 {
+    if (m->kind == SLUICE__STREAM_RESHARD__KIND__KAFKA_READ) {
+        lead_read_notice(call, s);
+        return;
+    }
     uint64_t pause_ms = settings_retention_ms(call->c->settings, SCALING_PAUSE_HOURS);
     bool pauses = s->on_demand || (m->kind == SLUICE__STREAM_RESHARD__KIND__KAFKA_WRITE &&
-                                   write_notice_is_recorded(call->c->map, s));
+                                   use_notice_is_recorded(call->c->map, s));
     uint64_t needed_ms = pauses ? controller_time(call->c) + pause_ms : 0;
     struct controller_entry e = {.kind = CONTROLLER_PARTITION, .target = m->target};
-    e.time_ms = pauses ? needed_ms + pause_ms / SCALING_PAUSE_MARGIN_PARTS : 0;
+    e.time_ms = pauses ? needed_ms + use_notice_margin_ms(call->c->settings) : 0;
     memcpy(e.stream_id, s->id, sizeof e.stream_id);
     if (m->kind == SLUICE__STREAM_RESHARD__KIND__COUNT && m->target <= s->n_partitions) {
         reply_without_adding(call, s, m->target);
@@ -207,10 +225,10 @@ void lead_partitions(struct call *call, const Sluice__StreamReshard *m, const st
     if (p == NULL) {
         call_error(call, SLUICE_E_NOT_FOUND, "no such partition");
     } else if ((map_partition_is_idle(p) && !p->wanted) ||
-               write_notice_pause_end_ms(s, keyed) < needed_ms) {
+               use_notice_write_pause_end_ms(s, keyed) < needed_ms) {
         e.partition_op = keyed ? PARTITION_OP_WRITE : PARTITION_OP_WRITE_KEYLESS;
-        call_propose(call, &e, on_write_recorded);
+        call_propose(call, &e, on_notice_recorded);
     } else { /* another node has sent the same notice */
-        on_write_recorded(call, &(struct controller_result){0});
+        on_notice_recorded(call, &(struct controller_result){0});
     }
 }

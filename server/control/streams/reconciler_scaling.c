@@ -9,9 +9,11 @@
 #include <string.h>
 
 #include "proto/base.h"
+#include "proto/util/calendar.h"
+#include "server/control/streams/scaling_pause.h"
 #include "server/control/streams/stream_events.h"
 #include "server/control/streams/streams_impl.h"
-#include "server/control/streams/write_notice.h"
+#include "server/control/streams/use_notice.h"
 #include "server/state/accounts/stream_quota.h"
 #include "server/state/scaling/warm_up.h"
 
@@ -118,8 +120,8 @@ static void collect_input(struct controller *c, const struct map_stream *s,
                                  .shards_max = STREAM_SHARDS_MAX,
                                  .max_shards = map_scaling_limits(s->scaling).max_shards,
                                  .period_ms = map_scaling_limits(s->scaling).period_ms,
-                                 .splits_paused = now < write_notice_pause_end_ms(s, true),
-                                 .merges_paused = now < write_notice_pause_end_ms(s, false)};
+                                 .splits_paused = now < map_scaling_pause_end_ms(s),
+                                 .merges_paused = now < use_notice_write_pause_end_ms(s, false)};
 }
 
 static void compute_plan(struct controller *c, struct scaling_input *in, struct scaling_plan *plan)
@@ -137,7 +139,7 @@ static void compute_plan(struct controller *c, struct scaling_input *in, struct 
         in->shards_max = get_shard_limit(c, s);
         scaling_plan(in, plan);
     }
-    if (warm_up_must_wait(s, controller_time(c))) {
+    if (warm_up_must_wait(s, controller_time(c)) && plan->move.reason != SCALING_MAXIMUM) {
         plan->n_steps = 0; /* a paused stream has no other steps */
     }
 }
@@ -240,6 +242,24 @@ static void warn_if_held_back(struct controller *c, const struct scaling_input *
     }
 }
 
+static void warn_if_paused(struct controller *c, const struct scaling_input *in)
+{
+    struct stream_events *x = stream_events_get_or_create(&c->rec.events, in->stream);
+    struct scaling_pause pause;
+    if (controller_now(c) < x->next_pause_warning_ms ||
+        !scaling_pause_describe(&pause, in->stream, controller_time(c), in) ||
+        pause.message.overloaded_shards == 0) {
+        return;
+    }
+    char until[CALENDAR_TEXT_MAX];
+    x->next_pause_warning_ms = controller_now(c) + STREAM_EVENT_REPEAT_MS;
+    log_warn(c->o.log, "an on-demand stream is above its usual limits, and does not grow",
+             "stream=%s account=%s shards=%u cause=\"%s\" until=%s remedy=\"%s\"", in->stream->name,
+             in->stream->account, in->n, pause.message.cause,
+             calendar_format_iso(until, (int64_t)(pause.message.until_ms / 1000)),
+             pause.message.remedy);
+}
+
 static bool propose_scaling_step(struct controller *c, const struct map_stream *s,
                                  const struct scaling_step *step)
 {
@@ -278,6 +298,9 @@ static void scale_stream(struct controller *c, struct scaling_input *in)
     report_capacity(c, s, plan.capacity);
     report_hot_keys(c, in);
     warn_if_held_back(c, in, &plan);
+    if (plan.n_steps + s->n_reshards == 0) {
+        warn_if_paused(c, in);
+    }
     unsigned begun = 0;
     while (begun < plan.n_steps && s->n_reshards + begun < RESHARDS_MAX &&
            propose_scaling_step(c, s, &plan.steps[begun])) {

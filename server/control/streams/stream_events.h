@@ -40,7 +40,8 @@ struct stream_events {
     struct stream_event *last;                 /* the n most recent events, oldest first */
     unsigned n;
     struct log_limit hot_keys;
-    uint64_t next_warning_ms; /* the earliest time to log again that the stream cannot grow */
+    /* The earliest times to log again that a limit, or Kafka's clients, prevent growth. */
+    uint64_t next_warning_ms, next_pause_warning_ms;
     struct scaling_meter meter;
     struct scaling_move move;
     uint32_t partitions_max; /* on the way to the last requested shard count; 0: that count */

@@ -2,6 +2,7 @@
  * response has min_bytes. fetch_partition.c fills the partitions. */
 #include "proto/internal_stream.h"
 #include "proto/zone.h"
+#include "server/control/streams/use_notice.h"
 #include "server/kafka/connection.h"
 #include "server/kafka/fetch/fetch_session.h"
 #include "server/kafka/fetch/fetch_zone.h"
@@ -444,6 +445,17 @@ static void queue_requested(struct kafka_fetch *f)
     }
 }
 
+static void report_reads(struct kafka_fetch *f)
+{
+    struct fetch_connection *c = f->connection;
+    for (const struct kafka_topic *t = f->topics; t < f->topics + f->n_topics; t++) {
+        if (t->error == 0 && t->stream != NULL) {
+            c->notice_due_ms =
+                min_u64(c->notice_due_ms, use_notice_report_read(c->lane, t->stream));
+        }
+    }
+}
+
 static void on_fetch_topics(struct kafka_call *call, void *user)
 {
     struct kafka_fetch *f = user;
@@ -463,6 +475,7 @@ static void on_fetch_topics(struct kafka_call *call, void *user)
     for (unsigned i = 0; i < PARTITION_STATES; i++) {
         TAILQ_INIT(&f->lists[i]);
     }
+    report_reads(f);
     fetch_zone_classify(f);
     STAILQ_INIT(&f->order);
     if (f->connection->session != NULL) {

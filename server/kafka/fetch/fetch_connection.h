@@ -29,7 +29,8 @@ struct fetch_connection {
     struct read_ahead *ahead;         /* read_ahead.h; or NULL */
     uint64_t ahead_paused_until_ms;
     struct fetch_codecs codecs;
-    uint64_t sent_ms; /* when the socket had taken the last response */
+    uint64_t notice_due_ms; /* the wall time at which one of its streams must be reported as read */
+    uint64_t sent_ms;       /* when the socket had taken the last response */
     /* The first partition that did not fit into the last response. The next one begins with it. */
     struct {
         uint8_t stream_id[16];

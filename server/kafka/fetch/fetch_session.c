@@ -150,7 +150,9 @@ void fetch_session_select(struct kafka_fetch *f)
     struct session_table *t = &s->table;
     if (s->access_version != fetch_policies_version(call->lane) ||
         s->map_version != call->lane->map->version ||
-        s->uncommitted != fetch_is_uncommitted(call)) {
+        s->uncommitted != fetch_is_uncommitted(call) ||
+        env_wall_ms(call->lane->env) >= f->connection->notice_due_ms) {
+        f->connection->notice_due_ms = UINT64_MAX;
         s->uncommitted = fetch_is_uncommitted(call);
         s->access_version = fetch_policies_version(call->lane);
         s->map_version = call->lane->map->version;

@@ -4,7 +4,7 @@
 #include "server/kafka/produce/writer.h"
 
 #include "proto/md5.h"
-#include "server/control/streams/write_notice.h"
+#include "server/control/streams/use_notice.h"
 #include "server/front/front.h"
 #include "server/kafka/connection.h"
 #include "server/kafka/produce/budget.h"
@@ -282,7 +282,8 @@ static void report_write(const struct kafka_write *write, bool keyed)
     struct kafka_call *call = write->call;
     const struct map_stream *s = cluster_map_stream_by_id(call->lane->map, write->stream_id);
     if (s != NULL && map_partition(s, write->response->index) != NULL) {
-        write_notice_send(call->lane, call->caller, s, (uint32_t)write->response->index, keyed);
+        use_notice_report_write(call->lane, call->caller, s, (uint32_t)write->response->index,
+                                keyed);
     }
 }
 

@@ -7,11 +7,17 @@
 #include "proto/base.h"
 #include "server/state/controller_entry.h"
 
-enum { HAS_LIMITS = 128, KAFKA_REFRESH_MS = 300000 /* the default of metadata.max.age.ms */ };
+enum { HAS_LIMITS = 128, HAS_READERS = 64 };
+enum { KAFKA_REFRESH_MS = 300000 }; /* the default of metadata.max.age.ms */
 
 static bool has_limits(const struct scaling_limits *l)
 {
     return l->max_shards != 0 || l->period_ms != 0 || l->merges_paused_until_ms != 0;
+}
+
+static bool has_readers(const struct scaling_limits *l)
+{
+    return l->read_until_ms != 0 || l->ignores_readers;
 }
 
 struct map_scaling *map_scaling_ref(struct map_scaling *s)
@@ -117,6 +123,21 @@ void map_scaling_pause_merges(struct map_scaling **s, uint64_t until_ms)
     copy_for_write(s)->limits.merges_paused_until_ms = until_ms;
 }
 
+void map_scaling_record_readers(struct map_scaling **s, uint64_t until_ms)
+{
+    copy_for_write(s)->limits.read_until_ms = until_ms;
+}
+
+void map_scaling_ignore_readers(struct map_scaling **s, bool ignores)
+{
+    copy_for_write(s)->limits.ignores_readers = ignores;
+}
+
+uint64_t map_scaling_pause_end_ms(const struct map_stream *s)
+{
+    return max_u64(s->scaling_paused_until_ms, map_scaling_read_pause_end_ms(s->scaling));
+}
+
 uint64_t map_scaling_raised_until_ms(const struct map_stream *s, bool saves)
 {
     const struct map_scaling *m = s->scaling;
@@ -124,7 +145,7 @@ uint64_t map_scaling_raised_until_ms(const struct map_stream *s, bool saves)
         saves && m != NULL && m->n_decisions > 0
             ? min_u64(m->split_ms + KAFKA_REFRESH_MS, m->limits.merges_paused_until_ms)
             : 0;
-    return s->on_demand ? max_u64(s->scaling_paused_until_ms, refreshed_ms) : 0;
+    return s->on_demand ? max_u64(map_scaling_pause_end_ms(s), refreshed_ms) : 0;
 }
 
 uint32_t map_scaling_limit_percent(const struct map_stream *s, bool saves, uint64_t now_ms)
@@ -145,7 +166,8 @@ void map_scaling_encode(const struct map_scaling *s, struct out_buffer *out)
         out_u32(out, s->peaks[i].kib_per_s);
         out_u32(out, s->peaks[i].records_per_s);
     }
-    out_u8(out, (uint8_t)(s->n_decisions + (has_limits(&s->limits) ? HAS_LIMITS : 0)));
+    out_u8(out, (uint8_t)(s->n_decisions + (has_limits(&s->limits) ? HAS_LIMITS : 0) +
+                          (has_readers(&s->limits) ? HAS_READERS : 0)));
     for (unsigned i = 0; i < s->n_decisions; i++) {
         out_u64(out, s->decisions[i].ms);
         out_u8(out, (uint8_t)s->decisions[i].reason);
@@ -156,6 +178,10 @@ void map_scaling_encode(const struct map_scaling *s, struct out_buffer *out)
         out_u32(out, s->limits.max_shards);
         out_u32(out, s->limits.period_ms);
         out_u64(out, s->limits.merges_paused_until_ms);
+    }
+    if (has_readers(&s->limits)) {
+        out_u64(out, s->limits.read_until_ms);
+        out_u8(out, s->limits.ignores_readers);
     }
 }
 
@@ -174,8 +200,8 @@ struct map_scaling *map_scaling_decode(struct cursor *c)
         c->bad |= i > 0 && p->day <= s->peaks[i - 1].day;
     }
     n = cursor_u8(c);
-    bool with_limits = n >= HAS_LIMITS;
-    n %= HAS_LIMITS;
+    bool with_limits = (n & HAS_LIMITS) != 0, with_readers = (n & HAS_READERS) != 0;
+    n %= HAS_READERS;
     c->bad |= n > SCALING_DECISIONS;
     for (unsigned i = 0; i < n && !c->bad; i++) {
         struct scaling_decision *d = &s->decisions[s->n_decisions++];
@@ -191,6 +217,11 @@ struct map_scaling *map_scaling_decode(struct cursor *c)
         s->limits.period_ms = cursor_u32(c);
         s->limits.merges_paused_until_ms = cursor_u64(c);
         c->bad |= !has_limits(&s->limits);
+    }
+    if (with_readers) {
+        s->limits.read_until_ms = cursor_u64(c);
+        s->limits.ignores_readers = cursor_bool(c);
+        c->bad |= !has_readers(&s->limits);
     }
     return s;
 }

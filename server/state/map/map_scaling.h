@@ -5,9 +5,10 @@
  *              | u8 n | n * (u32 day | u32 kib_per_s | u32 records_per_s)
  *              | u8 n | n * (u64 ms | u8 reason | u8 parents | u32 shard)
  *              | [u32 max_shards | u32 period_ms | u64 merges_paused_until_ms]
+ *              | [u64 read_until_ms | u8 ignores_readers]
  *
- * The last part needs feature level 16. It is present if any of its fields is not 0, and then 128
- * is added to the number of decisions. */
+ * The optional parts need the feature levels 16 and 18. Each is present if any of its fields is not
+ * 0, and then adds 128 or 64 to the number of decisions. */
 #ifndef SLUICE_MAP_SCALING_H
 #define SLUICE_MAP_SCALING_H
 
@@ -46,6 +47,8 @@ struct scaling_limits {
      * early for the load's period. */
     uint32_t period_ms;
     uint64_t merges_paused_until_ms; /* Kafka producers need a shard for every partition */
+    uint64_t read_until_ms;          /* Kafka clients count as readers until then */
+    bool ignores_readers;            /* the option kafka-splits is automatic */
 };
 
 struct map_scaling {
@@ -74,6 +77,8 @@ void map_scaling_measure_period(struct map_scaling **s, const struct scaling_dec
 void map_scaling_reset_peak(struct map_scaling **s);
 void map_scaling_set_max(struct map_scaling **s, uint32_t max_shards);
 void map_scaling_pause_merges(struct map_scaling **s, uint64_t until_ms);
+void map_scaling_record_readers(struct map_scaling **s, uint64_t until_ms);
+void map_scaling_ignore_readers(struct map_scaling **s, bool ignores);
 
 /* Returns the limits, which are all 0 if `s` is NULL. */
 static inline struct scaling_limits map_scaling_limits(const struct map_scaling *s)
@@ -81,10 +86,19 @@ static inline struct scaling_limits map_scaling_limits(const struct map_scaling 
     return s != NULL ? s->limits : (struct scaling_limits){0};
 }
 
+/* Returns the time until which Kafka's readers pause automatic splits and merges, or 0. */
+static inline uint64_t map_scaling_read_pause_end_ms(const struct map_scaling *s)
+{
+    return s != NULL && !s->limits.ignores_readers ? s->limits.read_until_ms : 0;
+}
+
 struct map_stream;
-/* Returns the time until which splits cannot relieve an on-demand stream of Kafka's load, or 0.
- * Keyed writes forbid splits. Other producers find new partitions only after minutes, for which a
- * cluster that `saves` capacity makes up. */
+/* Returns the time until which Kafka's readers or keyed writes pause automatic splits and merges,
+ * or 0. */
+uint64_t map_scaling_pause_end_ms(const struct map_stream *s);
+/* Returns the time until which splits cannot relieve an on-demand stream, or 0. That is the end of
+ * the pause. Other Kafka producers find new partitions only after minutes, for which a cluster that
+ * `saves` capacity makes up. */
 uint64_t map_scaling_raised_until_ms(const struct map_stream *s, bool saves);
 /* Returns the limits of the stream's shards as a percentage of the cluster's. Until that time, the
  * open shards share the capacity of the stream's maximum. */

@@ -371,6 +371,7 @@ static bool choose_boundaries(struct scaling_draft *d, uint32_t wanted, enum sca
         list_boundaries(d, false);
         return true;
     }
+    may_merge = may_merge && !in->splits_paused;
     /* The capacity outlasts the demand, but splits end with it. */
     uint32_t current = scaling_current_demand(in);
     uint32_t demand = current + current / SURPLUS_PARTS >= in->demand ? in->demand : current;
@@ -452,8 +453,8 @@ void scaling_plan(const struct scaling_input *in, struct scaling_plan *out)
                               .boundaries =
                                   xcalloc(max_u64(2ull * in->n, in->move.n), sizeof *d.boundaries)};
     enum scaling_reason reason = in->move.reason;
-    bool is_move =
-        in->move.boundaries != NULL && in->move.shards_max == d.shards_max && !in->merges_paused;
+    bool is_move = in->move.boundaries != NULL && in->move.shards_max == d.shards_max &&
+                   !in->merges_paused && (!in->splits_paused || reason == SCALING_MAXIMUM);
     if (is_move) {
         d.n_boundaries = in->move.n;
         memcpy(d.boundaries, in->move.boundaries, in->move.n * sizeof *d.boundaries);

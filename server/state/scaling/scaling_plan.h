@@ -54,9 +54,10 @@ struct scaling_input {
     unsigned closed, closed_max;
     unsigned shards_max; /* splits stop at this number of open shards, because of a quota */
     uint32_t demand;     /* shards that the recent, lasting load has filled (scaling_meter.h) */
-    uint32_t max_shards, period_ms;    /* as in struct scaling_limits */
-    bool splits_paused, merges_paused; /* warm throughput is provided in spite of a pause */
-    struct scaling_move move;          /* from the previous plan */
+    uint32_t max_shards, period_ms; /* as in struct scaling_limits */
+    bool splits_paused;             /* only the warm throughput and the maximum change the shards */
+    bool merges_paused;             /* not even the maximum causes merges */
+    struct scaling_move move;       /* from the previous plan */
 };
 
 struct scaling_step {

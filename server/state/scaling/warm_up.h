@@ -1,5 +1,5 @@
-/* warm_up.h: decides whether a stream may split for its warm throughput during the pause for keyed
- * Kafka writes. A warm-up that was just accepted, or is still splitting, may finish. Any other one
+/* warm_up.h: decides whether a stream may split for its warm throughput while Kafka clients pause
+ * its scaling. A warm-up that was just accepted, or is still splitting, may finish. Any other one
  * waits, because an upgrade, a higher quota or lower shard limits must not move keys. */
 #ifndef SLUICE_WARM_UP_H
 #define SLUICE_WARM_UP_H
@@ -14,7 +14,7 @@ enum { WARM_UP_GAP_MS = 30000 }; /* longest time before each split; it covers a 
 static inline bool warm_up_must_wait(const struct map_stream *s, uint64_t now_ms)
 {
     uint64_t split_ms = s->scaling != NULL ? s->scaling->split_ms : 0;
-    return now_ms < s->scaling_paused_until_ms && now_ms >= split_ms + WARM_UP_GAP_MS;
+    return now_ms < map_scaling_pause_end_ms(s) && now_ms >= split_ms + WARM_UP_GAP_MS;
 }
 
 #endif

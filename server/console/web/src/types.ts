@@ -76,7 +76,6 @@ export interface StreamInfo {
   partitions: number;
   by_partition: boolean;
   retention_ms: number;
-  scaling_paused_until_ms: number;
   max_shards: number;
   topic?: { retention_bytes: number; cleanup: string; configs: { key: string; value: string }[] };
   migration_progress?: MigrationProgress;
@@ -124,6 +123,7 @@ export interface StreamLoad {
   shard_bytes_per_s: number;
   shard_records_per_s: number;
   now_ms: number;
+  pause?: { until_ms: number; cause: string; remedy: string; overloaded_shards: number };
 }
 export interface Header {
   name?: string;

@@ -1,5 +1,5 @@
 // One stream: its shards, their load and lineage, its traffic, records and settings.
-import { type ApiError, call, nodeTime } from "../api";
+import { type ApiError, call } from "../api";
 import { type Child, h, update } from "../dom";
 import { events, timeline, key } from "../events";
 import { bytes, number, percent, plural, time } from "../format";
@@ -27,6 +27,10 @@ const KEYS_LISTED = 6;
 const LINEAGE_LISTED = 200;
 const PEAK_DAYS = 30;
 
+const describePause = (p: NonNullable<StreamLoad["pause"]>): string =>
+  `Automatic scaling is paused until ${time(p.until_ms)} UTC because of ${p.cause}. ` +
+  `For more shards, ${p.remedy}.`;
+
 function describeScaling(s: StreamInfo, load: StreamLoad): string {
   const peaks = load.peaks.filter((p) => p.day + PEAK_DAYS > load.today);
   const kib = Math.max(...peaks.map((p) => p.kib_per_s));
@@ -37,7 +41,8 @@ function describeScaling(s: StreamInfo, load: StreamLoad): string {
       ? `Its highest sustained load in the last ${PEAK_DAYS} days was ${bytes(kib * 1024)}/s and ` +
         `${number(rate)} records/s.`
       : "No peak load is recorded yet.";
-  return `This stream splits and merges shards as its load changes${max}. ${peak}`;
+  const pause = load.pause ? ` ${describePause(load.pause)}` : "";
+  return `This stream splits and merges shards as its load changes${max}. ${peak}${pause}`;
 }
 
 /** Renders the fraction `part` as a bar with a percentage, colored by `shardLoad`. */
@@ -193,6 +198,15 @@ function shape(
   const refused = sum("refused_records_per_s");
   const done = events(load);
   const summary = [
+    refused === 0 &&
+      load.pause !== undefined &&
+      load.pause.overloaded_shards > 0 &&
+      h(
+        "div.verdict.warn",
+        {},
+        h("b", {}, "The load stays above the usual limits, and the stream does not grow"),
+        h("span", {}, describePause(load.pause)),
+      ),
     refused > 0 &&
       h(
         "div.verdict.warn",
@@ -204,8 +218,8 @@ function shape(
           hot[0] && hot[0].permille > 500
             ? ["One key causes most of the load: ", key(hot[0]), ". More shards will not help."]
             : s.on_demand
-              ? s.scaling_paused_until_ms > nodeTime()
-                ? "Automatic scaling is paused because of Kafka writes."
+              ? load.pause
+                ? describePause(load.pause)
                 : s.max_shards > 0 && open >= s.max_shards
                   ? "The stream has reached its maximum number of shards."
                   : "The stream will add shards automatically."
