@@ -121,6 +121,30 @@ static void limits_have_a_stored_format(void **state)
     controller_machine_free(m);
 }
 
+static void readers_have_a_stored_format(void **state)
+{
+    (void)state;
+    static const uint8_t expected[] = {[9] = 64, [10] = 0x58, [11] = 0x1b, [18] = 1};
+    struct map_scaling *s = NULL;
+    map_scaling_record_readers(&s, 7000);
+    assert_int_equal(map_scaling_read_pause_end_ms(s), 7000);
+    map_scaling_ignore_readers(&s, true);
+    assert_int_equal(map_scaling_read_pause_end_ms(s), 0);
+    struct out_buffer out = {0};
+    map_scaling_encode(s, &out);
+    assert_int_equal(out.len, sizeof expected);
+    assert_memory_equal(out.data, expected, sizeof expected);
+    for (size_t len = 0; len <= sizeof expected; len++) {
+        struct cursor c = {.p = expected, .left = len};
+        map_scaling_unref(s);
+        s = map_scaling_decode(&c);
+        assert_int_equal(c.bad, len < sizeof expected);
+    }
+    assert_true(s->limits.read_until_ms == 7000 && s->limits.ignores_readers);
+    map_scaling_unref(s);
+    out_free(&out);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -129,6 +153,7 @@ int main(void)
         cmocka_unit_test(the_last_decisions_are_kept),
         cmocka_unit_test(goes_into_snapshots),
         cmocka_unit_test(limits_have_a_stored_format),
+        cmocka_unit_test(readers_have_a_stored_format),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -389,6 +389,7 @@ static void set_topic_settings(struct world *w)
     m.topic = &topic;
     m.set_max_shards = true;
     m.max_shards = 9;
+    m.kafka_splits = SLUICE__KAFKA_SPLITS__KAFKA_SPLITS_AUTOMATIC;
     m.distribution = SLUICE__STREAM_UPDATE__DISTRIBUTION__KAFKA;
     change_stream(w, FRAME_STREAM_UPDATE, &m);
 }
@@ -415,6 +416,7 @@ STORY(offsets_settings_and_groups_survive_a_restore)
     CHECK(s->by_partition && map_stream_retention_ms(s) == RETENTION_FOREVER_MS);
     CHECK(strcmp(map_stream_config(s, "segment.ms"), "1000") == 0);
     CHECK(map_scaling_limits(s->scaling).max_shards == 9);
+    CHECK(map_scaling_limits(s->scaling).ignores_readers);
     CHECK(committed_offset(w) == 5);
     c = kafka_dial(w, 2);
     CHECK(append(c, 0, 1) == jump + 8 && append(c, 1, 1) == jump + 2);
