@@ -3,7 +3,7 @@
 
 #include "proto/base.h"
 
-enum { WINDOW_MS = 200, FLUSHES_PER_S = 1000 };
+enum { WINDOW_MS = 200, FLUSHES_PER_S = 800 };
 
 /* A lane flushes at most once for each entry, and at most once in `pace_ms`. */
 static uint64_t estimate_flushes_per_s(const struct flush_budget *b, unsigned pace_ms,

@@ -6,7 +6,7 @@
 #include <stdatomic.h>
 #include <stdint.h>
 
-enum { FLUSH_BUDGET_LANES = 64, FLUSH_PACE_MIN_MS = 2, FLUSH_PACE_MAX_MS = 8 };
+enum { FLUSH_BUDGET_LANES = 64, FLUSH_PACE_MIN_MS = 2, FLUSH_PACE_MAX_MS = 10 };
 
 /* One for each node, and initially zero. Any lane may use it. */
 struct flush_budget {

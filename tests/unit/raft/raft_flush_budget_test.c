@@ -37,34 +37,34 @@ static unsigned run_lanes(unsigned others, unsigned gap_ms)
     return flush_share_pace_ms(&lanes[FLUSH_BUDGET_LANES - 1]);
 }
 
-static void each_busy_lane_adds_a_millisecond_within_limits(void **state)
+static void the_pace_grows_with_the_busy_lanes_within_limits(void **state)
 {
     (void)state;
-    assert_int_equal(run_lanes(0, 1), 2);
-    for (unsigned busy = 2; busy <= 8; busy++) {
-        assert_int_equal(run_lanes(busy - 1, 1), busy);
+    static const unsigned paces[] = {2, 3, 4, 5, 7, 8, 9, 10};
+    for (unsigned others = 0; others < sizeof paces / sizeof *paces; others++) {
+        assert_int_equal(run_lanes(others, 1), paces[others]);
     }
-    assert_int_equal(run_lanes(FLUSH_BUDGET_LANES - 1, 1), 8);
+    assert_int_equal(run_lanes(FLUSH_BUDGET_LANES - 1, 1), 10);
 }
 
 static void quiet_lanes_take_only_what_they_use(void **state)
 {
     (void)state;
-    assert_int_equal(run_lanes(50, 100), 2);
-    assert_int_equal(run_lanes(51, 100), 3);
+    assert_int_equal(run_lanes(30, 100), 2);
+    assert_int_equal(run_lanes(31, 100), 3);
 }
 
 static void lanes_that_fall_silent_return_their_share(void **state)
 {
     (void)state;
-    assert_int_equal(run_lanes(7, 1), 8);
+    assert_int_equal(run_lanes(7, 1), 10);
     assert_int_equal(run_lanes(0, 1), 2);
 }
 
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test_setup(each_busy_lane_adds_a_millisecond_within_limits, reset_node),
+        cmocka_unit_test_setup(the_pace_grows_with_the_busy_lanes_within_limits, reset_node),
         cmocka_unit_test_setup(quiet_lanes_take_only_what_they_use, reset_node),
         cmocka_unit_test_setup(lanes_that_fall_silent_return_their_share, reset_node),
     };
