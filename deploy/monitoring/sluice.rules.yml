@@ -220,6 +220,13 @@ groups:
         annotations:
           summary: "A Kafka consumer group is falling behind. It will miss records that expire unread."
           description: "Start more consumers, or add partitions."
+      - alert: SluiceKafkaGroupLagUnknown
+        expr: sluice_kafka_group_lag_unknown_partitions > 0 and sluice_kafka_group_members > 0
+        for: 1h
+        labels: {severity: warning}
+        annotations:
+          summary: "A running Kafka consumer group's lag is unknown, usually because it has never committed in a partition with records."
+          description: "Run 'sluice group lag' to find the partition, and check the log of its member."
       - alert: SluiceTransactionDelaysReaders
         expr: max by (job, account, stream, transaction) (sluice_transaction_delay_seconds) > 300
         for: 1m

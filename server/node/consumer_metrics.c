@@ -67,9 +67,13 @@ void consumer_metrics_print_applications(struct strbuf *t, const struct node_met
     X("kafka_group_generation", true, "%" PRIu64, g->generation, \
       "Generation or epoch of the Kafka consumer group. It increases with each rebalance.") \
     X("kafka_group_lag_records", g->lag_known, "%" PRIu64, g->records_behind, \
-      "Records after the committed offsets of the Kafka consumer group.") \
+      "Records after the committed offsets of the Kafka consumer group. Absent while it is " \
+      "unknown whether any records wait.") \
     X("kafka_group_lag_seconds", g->lag_known, "%.3f", (double)g->millis_behind / 1e3, \
       "Age of the oldest record that the Kafka consumer group has not committed yet.") \
+    X("kafka_group_lag_unknown_partitions", true, "%" PRIu64, g->unknown_partitions, \
+      "Partitions of the Kafka consumer group's topics that have records but no committed " \
+      "offset, or that cannot be reached.") \
     X("kafka_group_undecided_records", g->lag_known, "%" PRIu64, g->records_undecided, \
       "Records after the group's offsets that an open transaction holds back. They do not count " \
       "as lag.")

@@ -135,6 +135,13 @@ static const struct metric_advice {
      "A Kafka consumer group is falling behind. It will miss records that expire unread.",
      "Start more consumers, or add partitions.", "SluiceKafkaGroupLags",
      "sluice_kafka_group_lag_seconds > 3600 and sluice_kafka_group_members > 0", "10m", "warning"},
+    {"kafka_group_lag_unknown_partitions", "above 0 for 1 hour while it has members",
+     "A running Kafka consumer group's lag is unknown, usually because it has never committed in a "
+     "partition with records.",
+     "Run 'sluice group lag' to find the partition, and check the log of its member.",
+     "SluiceKafkaGroupLagUnknown",
+     "sluice_kafka_group_lag_unknown_partitions > 0 and sluice_kafka_group_members > 0", "1h",
+     "warning"},
     {"transaction_delay_seconds", "above 5 minutes",
      "An open Kafka transaction delays the readers of a stream.",
      "Check its producer, or run 'sluice transaction abort' with the id in the label transaction.",

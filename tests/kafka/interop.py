@@ -322,6 +322,37 @@ def groups() -> None:
     matches("group delete", sluice("group describe", name, status=1), "group")
 
 
+def stuck_group() -> None:
+    """librdkafka commits only in partitions that it has read. Partition 2 stays empty."""
+
+    def lags() -> list[int | None]:
+        return [p["behind"]["records"] for p in json.loads(sluice("-o json group lag stuck"))]
+
+    def total() -> int | None:
+        return json.loads(sluice("-o json group describe stuck"))["behind"]["records"]
+
+    def write(partition: int, count: int) -> None:
+        for _ in range(count):
+            producer.produce("stuck", b"x", partition=partition)
+        equal("the records are written", producer.flush(120), 0)
+
+    sluice("stream create stuck --shards 3")
+    producer = Producer(KAFKA)
+    write(0, 1)
+    settings = {"group.id": "stuck", "auto.offset.reset": "earliest", "enable.auto.commit": False}
+    consumer = Consumer(KAFKA | settings)
+    consumer.subscribe(["stuck"])
+    consumer.commit(consumer.poll(120), asynchronous=False)
+    equal("empty partitions have no lag", (lags(), total()), ([0, 0, 0], 0))
+    write(1, 500)
+    equal("unread records make it unknown", (lags(), total()), ([0, None, 0], None))
+    check("the partition has a member", json.loads(sluice("-o json group lag stuck"))[1]["member"])
+    consumer.close()
+    equal("it stays unknown without members", (lags(), total()), ([0, None, 0], None))
+    sluice("group reset stuck --stream stuck --offsets 1:100")
+    equal("an offset makes it known", (lags(), total()), ([0, 400, 0], 400))
+
+
 create("source")
 produce("source", MESSAGES)
 run(
@@ -333,4 +364,5 @@ run(
     deliveries,
     dead_letters,
     groups,
+    stuck_group,
 )

@@ -332,3 +332,29 @@ tests:
             exp_annotations:
               summary: "The cluster cannot confirm that it owns the object store, or cannot delete objects."
               description: "Run 'sluice store describe' to see the reason."
+
+  # Of the Kafka groups, "stuck" has an unknown lag in one partition and a small one in the others.
+  # "starting" commits after half an hour, "stopped" has no members, and "connect" has no topics.
+  - interval: 1m
+    input_series:
+      - {series: 'sluice_kafka_group_members{group="stuck"}', values: '1x70'}
+      - {series: 'sluice_kafka_group_lag_unknown_partitions{group="stuck"}', values: '1x70'}
+      - {series: 'sluice_kafka_group_lag_seconds{group="stuck"}', values: '2x70'}
+      - {series: 'sluice_kafka_group_members{group="starting"}', values: '1x70'}
+      - {series: 'sluice_kafka_group_lag_unknown_partitions{group="starting"}', values: '3x30 0x40'}
+      - {series: 'sluice_kafka_group_members{group="stopped"}', values: '0x70'}
+      - {series: 'sluice_kafka_group_lag_unknown_partitions{group="stopped"}', values: '1x70'}
+      - {series: 'sluice_kafka_group_members{group="connect"}', values: '2x70'}
+      - {series: 'sluice_kafka_group_lag_unknown_partitions{group="connect"}', values: '0x70'}
+    alert_rule_test:
+      - {eval_time: 59m, alertname: SluiceKafkaGroupLagUnknown}
+      - eval_time: 61m
+        alertname: SluiceKafkaGroupLagUnknown
+        exp_alerts:
+          - exp_labels: {severity: warning, group: stuck}
+            exp_annotations:
+              summary: >-
+                A running Kafka consumer group's lag is unknown, usually because it has never
+                committed in a partition with records.
+              description: >-
+                Run 'sluice group lag' to find the partition, and check the log of its member.

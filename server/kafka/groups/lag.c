@@ -1,5 +1,8 @@
 /* Sends a Position request to each shard from a committed offset to its partition's end. The node
- * sends them as itself, because the results also serve the metrics. summary.c filters them. */
+ * sends them as itself, because the results also serve the metrics. summary.c filters them.
+ *
+ * A partition without an offset is measured from its start. If it has no records, its lag is 0.
+ * Otherwise, the lag is unknown: it depends on auto.offset.reset, which clients do not send. */
 #include "server/kafka/groups/lag.h"
 
 #include "server/front/front.h"
@@ -34,6 +37,11 @@ static bool is_overdue(const struct kafka_lag_run *run)
     return env_now_ms(run->options.lane->env) >= run->options.deadline_ms;
 }
 
+static uint64_t start_offset(const struct kafka_group_row *row)
+{
+    return row->offset > 0 ? (uint64_t)row->offset : 0;
+}
+
 /* Queries the shard that has the offset, or completes the row if there is none. */
 static void send_probe(struct kafka_lag_probe *probe, uint64_t offset)
 {
@@ -41,7 +49,7 @@ static void send_probe(struct kafka_lag_probe *probe, uint64_t offset)
     struct kafka_group_row *row = probe->row;
     const struct map_stream *s = cluster_map_stream_by_id(run->options.lane->map, row->stream_id);
     const struct map_partition *p = s != NULL ? map_partition(s, row->partition) : NULL;
-    if (p == NULL || row->offset < 0 || is_overdue(run)) {
+    if (p == NULL || is_overdue(run)) {
         return;
     }
     Sluice__Position m = SLUICE__POSITION__INIT;
@@ -73,7 +81,7 @@ static bool fill_probes(struct kafka_lag_run *run)
     for (struct kafka_lag_probe *p = run->probes; p < run->probes + PROBES_MAX; p++) {
         while (p->call == NULL && run->next_row < run->n_rows) {
             *p = (struct kafka_lag_probe){.run = run, .row = &run->rows[run->next_row++]};
-            send_probe(p, (uint64_t)p->row->offset);
+            send_probe(p, start_offset(p->row));
         }
         waiting |= p->call != NULL;
     }
@@ -135,9 +143,12 @@ static void on_position(const struct front_shard_result *result, void *user)
         /* A consumer that reads uncommitted records can be past the stable offset. */
         uint64_t log_end = probe->base + m->end_offset + m->unstable;
         row->records_undecided =
-            min_u64(m->unstable, log_end - min_u64((uint64_t)row->offset, log_end));
+            min_u64(m->unstable, log_end - min_u64(start_offset(row), log_end));
         row->lag_known = probe->next == 0 || m->unstable > 0; /* lag ends at the stable offset */
-        if (!row->lag_known) {
+        if (row->offset < 0 && row->records_behind > 0) {
+            row->lag_known = false;
+            row->records_behind = row->millis_behind = row->records_undecided = 0;
+        } else if (!row->lag_known) {
             send_probe(probe, probe->next);
         }
     }

@@ -24,15 +24,14 @@ static struct kafka_group_sample sample_group(const struct kafka_group *g)
                                         .generation = (uint64_t)g->generation};
     kafka_escape_label(g->name, sample.label);
     memcpy(sample.account, g->table->account, sizeof sample.account);
-    size_t committed = 0, known = 0;
     for (size_t i = 0; i < g->n_lags; i++) {
-        committed += g->lags[i].offset >= 0;
-        known += g->lags[i].lag_known;
+        sample.unknown_partitions += !g->lags[i].lag_known;
         sample.records_undecided += g->lags[i].records_undecided;
         sample.records_behind += g->lags[i].records_behind;
         sample.millis_behind = max_u64(sample.millis_behind, g->lags[i].millis_behind);
     }
-    sample.lag_known = sample.records_behind > 0 || (committed > 0 && known == committed);
+    sample.lag_known =
+        sample.records_behind > 0 || (g->n_lags > 0 && sample.unknown_partitions == 0);
     return sample;
 }
 

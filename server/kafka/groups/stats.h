@@ -11,7 +11,8 @@ struct kafka_group_sample {
     char account[16];
     uint64_t members, generation;
     bool live;
-    bool lag_known; /* of every committed offset, or the lag of the others is above 0 */
+    bool lag_known; /* of every partition, or the lag of the others is above 0 */
+    uint64_t unknown_partitions;
     uint64_t records_behind, millis_behind, records_undecided;
 };
 

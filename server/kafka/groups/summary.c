@@ -5,16 +5,16 @@
 #include "server/kafka/groups/offsets.h"
 #include "server/kafka/groups/pending_offsets.h"
 
-enum { PAGE_BYTES = 128 << 10 }; /* the pages of all coordinators together fit one frame */
+enum {
+    PAGE_BYTES = 128 << 10, /* the pages of all coordinators together fit one frame */
+    ROWS_BYTES_MAX = KAFKA_GROUP_PARTITIONS_MAX * sizeof(struct kafka_group_row)
+};
 
 /* ---- rows ---- */
 
-static void add_row(struct out_buffer *rows, const struct kafka_group *g,
-                    const struct map_stream *s, uint32_t partition, const struct kafka_member *m)
+static struct kafka_group_row make_row(const struct kafka_group *g, const struct map_stream *s,
+                                       uint32_t partition, const struct kafka_member *m)
 {
-    if (s == NULL || partition >= s->n_partitions) {
-        return;
-    }
     const struct kafka_group_offset o = kafka_group_position(g, s->name, (int32_t)partition);
     struct kafka_group_row row = {.partition = partition,
                                   .offset = o.offset >= 0 ? o.offset : -1,
@@ -22,7 +22,14 @@ static void add_row(struct out_buffer *rows, const struct kafka_group *g,
                                   .stream = s,
                                   .member = m};
     memcpy(row.stream_id, s->id, sizeof s->id);
-    if (m != NULL || o.offset >= 0) {
+    return row;
+}
+
+static void add_row(struct out_buffer *rows, const struct kafka_group *g,
+                    const struct map_stream *s, uint32_t partition, const struct kafka_member *m)
+{
+    if (s != NULL && partition < s->n_partitions) {
+        const struct kafka_group_row row = make_row(g, s, partition, m);
         out_bytes(rows, &row, sizeof row);
     }
 }
@@ -58,8 +65,7 @@ static void add_assignments(struct out_buffer *rows, const struct kafka_group *g
         return;
     }
     /* A client computes these assignments, so they may repeat a partition many times. */
-    const size_t limit = KAFKA_GROUP_PARTITIONS_MAX * sizeof(struct kafka_group_row);
-    for (size_t i = 0; i < g->members.n && rows->len < limit; i++) {
+    for (size_t i = 0; i < g->members.n && rows->len < ROWS_BYTES_MAX; i++) {
         add_classic_assignment(rows, g, g->members.at[i]);
     }
 }
@@ -77,30 +83,44 @@ static int compare_by_name(const void *a, const void *b)
     return x->stream != y->stream ? strcmp(x->stream->name, y->stream->name) : compare_by_id(a, b);
 }
 
+/* Adds a row for each partition of first->stream, with the member that the sorted rows from `first`
+ * on have for it. Returns the first of those rows that belongs to another stream, or `end`. */
+static const struct kafka_group_row *add_topic(struct out_buffer *rows, const struct kafka_group *g,
+                                               const struct kafka_group_row *first,
+                                               const struct kafka_group_row *end)
+{
+    const struct map_stream *s = first->stream;
+    const struct kafka_group_row *next = first;
+    for (uint32_t i = 0; i < s->n_partitions; i++) {
+        struct kafka_group_row row = make_row(g, s, i, NULL);
+        for (; next < end && next->stream == s && next->partition == i; next++) {
+            row.member = next->member != NULL ? next->member : row.member;
+        }
+        if (row.member != NULL || row.offset >= 0 || rows->len < ROWS_BYTES_MAX) {
+            out_bytes(rows, &row, sizeof row);
+        }
+    }
+    return next;
+}
+
 struct kafka_group_row *kafka_group_rows(const struct kafka_group *g, size_t *n)
 {
-    struct out_buffer buffer = {0};
-    out_reserve(&buffer, 1); /* so that the result is not NULL */
-    add_assignments(&buffer, g);
+    struct out_buffer used = {0}, rows = {0}; /* `used` has at least one row of each topic */
+    out_reserve(&used, 1);                    /* so that its data is not NULL */
+    add_assignments(&used, g);
     const struct kafka_group_offset *o = NULL;
     while ((o = kafka_group_offset_next_topic(g, o)) != NULL) {
-        const struct map_stream *s = cluster_map_stream_by_id(g->table->map, o->topic_id);
-        for (uint32_t i = 0; s != NULL && i < s->n_partitions; i++) {
-            add_row(&buffer, g, s, i, NULL);
-        }
+        add_row(&used, g, cluster_map_stream_by_id(g->table->map, o->topic_id), 0, NULL);
     }
-    struct kafka_group_row *rows = (struct kafka_group_row *)buffer.data;
-    size_t total = buffer.len / sizeof *rows;
-    qsort(rows, total, sizeof *rows, compare_by_name);
-    *n = 0;
-    for (size_t i = 0; i < total; i++) {
-        if (*n == 0 || compare_by_id(&rows[*n - 1], &rows[i]) != 0) {
-            rows[(*n)++] = rows[i];
-        } else if (rows[i].member != NULL) {
-            rows[*n - 1].member = rows[i].member;
-        }
+    const struct kafka_group_row *next = (const struct kafka_group_row *)used.data;
+    const struct kafka_group_row *end = next + used.len / sizeof *next;
+    qsort(used.data, used.len / sizeof *next, sizeof *next, compare_by_name);
+    while (next < end) {
+        next = add_topic(&rows, g, next, end);
     }
-    return xrealloc(rows, (*n + 1) * sizeof *rows);
+    out_free(&used);
+    *n = rows.len / sizeof *next;
+    return xrealloc(rows.data, (*n + 1) * sizeof *next);
 }
 
 void kafka_group_set_lags(struct kafka_group *g, struct kafka_group_row *rows, size_t n)
@@ -116,7 +136,7 @@ static void attach_lag(const struct kafka_group *g, struct kafka_group_row *row)
 {
     const struct kafka_group_row *measured =
         g->n_lags > 0 ? bsearch(row, g->lags, g->n_lags, sizeof *row, compare_by_id) : NULL;
-    if (measured == NULL || !measured->lag_known || row->offset < 0) {
+    if (measured == NULL || !measured->lag_known || (row->offset < 0 && measured->offset >= 0)) {
         return;
     }
     row->lag_known = true;
@@ -223,20 +243,19 @@ static void add_transactions(Sluice__KafkaGroupInfo *info, const struct kafka_gr
 static void add_totals(Sluice__KafkaGroupInfo *info, const struct kafka_group *g,
                        struct kafka_group_row *rows, size_t n, struct arena *arena)
 {
-    size_t committed = 0, known = 0;
+    size_t known = 0;
     info->streams = new_pointers(arena, n);
     for (size_t i = 0; i < n; i++) {
         if (i == 0 || rows[i].stream != rows[i - 1].stream) {
             info->streams[info->n_streams++] = kafka_message_string(rows[i].stream->name);
         }
         attach_lag(g, &rows[i]);
-        committed += rows[i].offset >= 0;
         known += rows[i].lag_known;
         info->records_behind += rows[i].records_behind;
         info->records_undecided += rows[i].records_undecided;
         info->millis_behind = max_u64(info->millis_behind, rows[i].millis_behind);
     }
-    info->lag_known = committed > 0 && known == committed;
+    info->lag_known = n > 0 && known == n;
 }
 
 static Sluice__KafkaGroupInfo *summarize_group(const struct kafka_group *g,

@@ -5,7 +5,7 @@
 #include "server/kafka/groups/group.h"
 #include "sluice.pb-c.h"
 
-/* A partition for which a group has an offset or a member. */
+/* A partition of a topic in which a group has an offset or an assignment. */
 struct kafka_group_row {
     uint8_t stream_id[16];
     uint32_t partition;
@@ -20,7 +20,8 @@ struct kafka_group_row {
     uint64_t end_offset, records_behind, millis_behind, records_undecided;
 };
 
-/* Returns the group's rows by stream name and partition, without lag. The caller frees them. */
+/* Returns the group's rows by stream name and partition, without lag. The caller frees them.
+ * After KAFKA_GROUP_PARTITIONS_MAX rows, only those with an offset or a member follow. */
 struct kafka_group_row *kafka_group_rows(const struct kafka_group *g, size_t *n);
 /* Takes ownership of rows whose lag was measured. */
 void kafka_group_set_lags(struct kafka_group *g, struct kafka_group_row *rows, size_t n);
