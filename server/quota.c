@@ -52,6 +52,11 @@ void quota_take(struct quota *q, uint64_t n, uint64_t now_ms)
     q->milli -= (int64_t)(min_u64(n, INT64_MAX / 4000000) * 1000);
 }
 
+double quota_debt(struct quota *q, uint64_t now_ms)
+{
+    return quota_wait_ms(q, 0, now_ms) > 0 ? (double)-q->milli / 1000 : 0;
+}
+
 void quota_refund(struct quota *q, uint64_t n)
 {
     q->milli += (int64_t)min_u64(n * 1000, (uint64_t)((int64_t)(q->burst * 1000) - q->milli));

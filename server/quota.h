@@ -21,6 +21,8 @@ uint64_t quota_wait_ms(struct quota *q, uint64_t n, uint64_t now_ms);
 /* Takes n tokens, whether they are there or not. */
 void quota_take(struct quota *q, uint64_t n, uint64_t now_ms);
 
+/* Returns by how many tokens the bucket is overdrawn, or 0. */
+double quota_debt(struct quota *q, uint64_t now_ms);
 /* Returns n tokens, as far as the bucket holds them. */
 void quota_refund(struct quota *q, uint64_t n);
 /* Changes the rate and the burst, and keeps what has been used of the burst, up to all of the new

@@ -219,7 +219,9 @@ void kafka_throttle_start(struct kafka_exchange *x);
 void kafka_throttle_finish(struct kafka_call *call);
 /* Returns true if a quota has delayed the connection in the last seconds. */
 bool kafka_throttle_is_recent(const struct kafka_connection *c);
-/* Pauses the call's connection after a batch of `bytes` to a shard with this debt (PutReply).
+/* Returns the number by which shards track the debt of the call's connection (Put.kafka_sender). */
+uint64_t kafka_throttle_sender(const struct kafka_call *call);
+/* Pauses the call's connection after a batch of `bytes` that left it with this debt (PutReply).
  * Returns true if the connection has been slowed down for long enough to warn of it. */
 bool kafka_throttle_pause(struct kafka_call *call, uint64_t debt_ms, uint64_t bytes,
                           bool has_sequence);

@@ -13,8 +13,6 @@ enum {
     RECENTLY_MS = 5000,
     LASTING_MS = 10000,
     SHARD_PAUSE_MAX_MS = 20000, /* below the request timeout of Java's client */
-    FULL_PAUSES_PER_S = 4,      /* a batch of this part of the rate waits for the whole debt */
-    SHARED_DEBT_MS = 10000,     /* any batch waits for the debt above this */
     /* librdkafka ignores pauses and fills the socket, which holds about 5 MiB. It resends what has
      * waited there for a minute, so batches without a sequence are never slowed below this rate. */
     UNSEQUENCED_BYTES_PER_S = 128 << 10,
@@ -39,21 +37,22 @@ static bool extend_pauses(struct kafka_pauses *p, uint64_t now, uint64_t until_m
     return p->until_ms - p->since_ms >= LASTING_MS;
 }
 
-/* A small batch waits for only a part of the debt, so producers share a shard by bytes, and a light
- * one is hardly delayed. The debt grows until the pauses keep them all within the limit. */
+uint64_t kafka_throttle_sender(const struct kafka_call *call)
+{
+    return (uint64_t)call->lane->node->identity.node_id << 40 ^ call->connection->id;
+}
+
 bool kafka_throttle_pause(struct kafka_call *call, uint64_t debt_ms, uint64_t bytes,
                           bool has_sequence)
 {
     struct kafka_pauses *p = &call->connection->throttle.for_shards;
     const uint64_t now = env_now_ms(call->lane->env);
-    const uint64_t full_bytes = call->lane->settings.shard_bytes_per_s / FULL_PAUSES_PER_S + 1;
-    uint64_t part_ms =
-        max_u64(debt_ms * bytes / full_bytes, debt_ms - min_u64(debt_ms, SHARED_DEBT_MS));
+    uint64_t until_ms = now + min_u64(debt_ms, SHARD_PAUSE_MAX_MS);
     if (!has_sequence) {
-        part_ms = min_u64(part_ms, bytes * 1000 / UNSEQUENCED_BYTES_PER_S + 1);
+        const uint64_t longest_ms = bytes * 1000 / UNSEQUENCED_BYTES_PER_S + 1;
+        until_ms = min_u64(until_ms, max_u64(p->until_ms, now) + longest_ms);
     }
-    const uint64_t latest_ms = now + min_u64(debt_ms, SHARD_PAUSE_MAX_MS);
-    return extend_pauses(p, now, min_u64(max_u64(p->until_ms, now) + part_ms, latest_ms));
+    return extend_pauses(p, now, until_ms);
 }
 
 bool kafka_throttle_is_pacing(const struct kafka_connection *c)

@@ -21,6 +21,7 @@ void request_put(struct request *r, const struct frame *f)
     r->u.put.pipelined = m->pipelined;
     r->u.put.migration = m->migration;
     r->u.put.kafka_bytes = m->kafka_bytes;
+    r->u.put.kafka_sender = m->kafka_sender;
     r->u.put.largest_record = m->largest_record;
     r->u.put.kib = m->kib;
     r->u.put.put_units = m->put_units;

@@ -44,6 +44,7 @@ struct put {
     STAILQ_HEAD(, request) followers; /* duplicates that wait for this one, oldest first; linked by queue_next */
     bool pipelined, migration;    /* proto/sluice.proto */
     uint32_t kafka_bytes, largest_record, kib, put_units; /* proto/sluice.proto */
+    uint64_t kafka_sender;        /* proto/sluice.proto */
     bool invited;                 /* the reply may name another lane (server/lane/admission.h) */
     bool slowed;                  /* it waited for a replica, which counts once */
     uint64_t first_offset, time_ms;

@@ -284,6 +284,7 @@ static void finish_close(struct shard *s)
     free(s->participant);
     free(s->lock_reason);
     heat_free(s->heat);
+    shard_capacity_reset(&s->capacity);
     usage_counts_release(&s->usage);
     free(s);
     lane_send_status_soon(l);

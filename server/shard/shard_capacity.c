@@ -65,6 +65,12 @@ void shard_capacity_refresh(struct shard *s)
     configure_bucket(s, &c->read_payload, set->shard_read_bytes_per_s);
 }
 
+void shard_capacity_reset(struct shard_capacity *c)
+{
+    debt_shares_deinit(&c->shares);
+    *c = (struct shard_capacity){0};
+}
+
 /* ---- puts ---- */
 
 static uint64_t count_limited_records(const struct put *put)
@@ -117,19 +123,38 @@ bool shard_capacity_refuses_put(struct shard *s, struct request *r, uint64_t wai
     return true;
 }
 
-uint32_t shard_capacity_debt_ms(struct shard *s)
+/* Returns the debt of the limit on bytes, after passing its repayment on to the senders. */
+static double settle_debt(struct shard_capacity *c, uint64_t now_ms)
 {
-    uint64_t debt_ms = quota_wait_ms(&s->capacity.bytes, 0, env_now_ms(s->lane->env));
-    return (uint32_t)min_u64(debt_ms, DEBT_MAX_MS);
+    const double debt = quota_debt(&c->bytes, now_ms);
+    debt_shares_repay(&c->shares, debt);
+    return debt;
 }
 
-static void charge_kafka_bytes(struct shard_capacity *c, uint64_t bytes, uint64_t now_ms)
+uint32_t shard_capacity_debt_ms(struct shard *s, const struct put *put)
 {
+    struct shard_capacity *c = &s->capacity;
+    double bytes = settle_debt(c, env_now_ms(s->lane->env));
+    if (put->kafka_sender != 0) {
+        bytes = fmin(bytes, debt_shares_bytes_until_repaid(&c->shares, put->kafka_sender));
+    }
+    return bytes > 0 ? (uint32_t)fmin(bytes * 1000 / (double)c->bytes.rate, DEBT_MAX_MS) : 0;
+}
+
+static void charge_kafka_bytes(struct shard_capacity *c, uint64_t sender, uint64_t bytes,
+                               uint64_t now_ms)
+{
+    const double before = settle_debt(c, now_ms);
     quota_take(&c->bytes, bytes, now_ms);
-    uint64_t debt_ms = quota_wait_ms(&c->bytes, 0, now_ms);
-    c->overdrawn |= debt_ms > 0;
-    if (debt_ms > DEBT_MAX_MS) {
-        quota_refund(&c->bytes, (debt_ms - DEBT_MAX_MS) * c->bytes.rate / 1000);
+    const double debt = quota_debt(&c->bytes, now_ms);
+    const double limit = (double)c->bytes.rate * DEBT_MAX_MS / 1000;
+    if (debt > 0) {
+        c->overdrawn = true;
+        debt_shares_add(&c->shares, sender, debt - before);
+    }
+    if (debt > limit) {
+        quota_refund(&c->bytes, (uint64_t)(debt - limit));
+        debt_shares_scale(&c->shares, limit / debt);
     }
 }
 
@@ -138,7 +163,7 @@ void shard_capacity_charge_put(struct shard *s, const struct put *put)
     struct shard_capacity *c = &s->capacity;
     uint64_t now_ms = env_now_ms(s->lane->env), bytes = batch_header_weight(&put->header);
     if (put->kafka_bytes != 0) {
-        charge_kafka_bytes(c, bytes, now_ms);
+        charge_kafka_bytes(c, put->kafka_sender, bytes, now_ms);
         return;
     }
     c->overdrawn = c->overdrawn && bucket_wait_ms(&c->bytes, bytes, now_ms) > 0;

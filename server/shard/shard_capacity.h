@@ -15,6 +15,7 @@
 #include <stdint.h>
 
 #include "server/quota.h"
+#include "server/shard/debt_shares.h"
 
 struct put;
 struct request;
@@ -27,6 +28,7 @@ struct shard_capacity {
     struct quota read_calls, read_payload, position_calls; /* for reads with `shared` */
     struct quota reserve; /* the bytes that other puts may use while `overdrawn` */
     bool overdrawn;       /* a Kafka put has overdrawn `bytes`, which has admitted no other since */
+    struct debt_shares shares; /* of the debt of `bytes` */
     bool on_demand;
     uint64_t map_version;
     uint64_t raised_until_ms; /* see map_scaling_raised_until_ms() */
@@ -42,8 +44,8 @@ bool shard_capacity_refuses_put(struct shard *s, struct request *r, uint64_t wai
 void shard_capacity_count_throttled(struct shard *s, const struct put *put);
 /* Charges an accepted put, even if that overdraws the limits. */
 void shard_capacity_charge_put(struct shard *s, const struct put *put);
-/* Returns the time until the limit on bytes has made up for the puts that overdrew it. */
-uint32_t shard_capacity_debt_ms(struct shard *s);
+/* Returns the time until the limit on bytes has made up for the puts of this Kafka put's sender. */
+uint32_t shard_capacity_debt_ms(struct shard *s, const struct put *put);
 
 /* These take the bucket of a registered consumer, all zero at first, or NULL for shared readers. */
 
@@ -56,5 +58,7 @@ void shard_capacity_charge_read(struct shard *s, struct quota *consumer,
 
 /* Brings the shard's own buckets up to date. Call it before using one of them directly. */
 void shard_capacity_refresh(struct shard *s);
+/* Frees its memory, and makes it all zero. */
+void shard_capacity_reset(struct shard_capacity *c);
 
 #endif

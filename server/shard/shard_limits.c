@@ -23,7 +23,7 @@ void shard_apply_settings(struct lane *l, const struct settings *settings)
     }
     struct shard *s;
     LIST_FOREACH (s, &l->shards, others) {
-        s->capacity = (struct shard_capacity){0};
+        shard_capacity_reset(&s->capacity);
         if (s->heat != NULL) {
             heat_configure(s->heat, settings_write_limits(settings), settings->hot_key_names);
         }

@@ -48,7 +48,7 @@ static void answer_numbers(struct shard *s, struct request *r, const struct dedu
     reply.lane = r->home == s->lane || may_connect ? s->lane->number + 1 : 0;
     reply.crowded = s->lane->rest_percent < LANE_CROWDED_PERCENT;
     if (r->u.put.kafka_bytes != 0) {
-        reply.debt_ms = shard_limited(s) ? shard_capacity_debt_ms(s) : 0;
+        reply.debt_ms = shard_limited(s) ? shard_capacity_debt_ms(s, &r->u.put) : 0;
         reply.start_offset = shard_first_readable(s);
     }
     request_answer(r, FRAME_PUT_REPLY, &reply);

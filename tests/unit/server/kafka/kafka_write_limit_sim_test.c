@@ -233,9 +233,10 @@ STORY(producers_that_reconnect_leave_a_limited_debt)
     for (int64_t i = 0; i < 12; i++) {
         CHECK(throttle_time_ms(kafka_dial(w, 0), large_records(0, 5000)) <= 20000);
     }
-    CHECK(throttle_time_ms(kafka_dial(w, 0), sequenced(large_records(0, 1), 7, 0)) > 19000);
+    CHECK(throttle_time_ms(kafka_dial(w, 0), sequenced(large_records(0, 1), 7, 0)) < 20);
+    CHECK(throttle_time_ms(kafka_dial(w, 0), sequenced(large_records(0, 3000), 8, 0)) > 19000);
     run_ms(w, 28000);
-    CHECK(is_near(throttle_time_ms(kafka_dial(w, 0), large_records(0, 500)), 2500));
+    CHECK(is_near(throttle_time_ms(kafka_dial(w, 0), large_records(0, 5000)), 7000));
 }
 
 STORY(throttled_batches_are_counted)
@@ -306,6 +307,72 @@ STORY(k11_each_of_many_producers_empties_its_socket_in_time)
 STORY(many_idempotent_producers_share_the_limit)
 {
     CHECK(run_crowd(w, 1) > 0);
+}
+
+enum { CROWD = 12, SHARE = RATE / (CROWD + 2) };
+
+/* A crowd with librdkafka's batches overloads a shard. Of three other producers, one is light, one
+ * sends half of its share, and one sends as much as it may. The crowd uses other nodes, whose
+ * connections have the same ids. Returns the records that all of them store in a second. */
+static int64_t check_shares_in_crowd(struct world *w, bool idempotent)
+{
+    const unsigned leading = open_limited(w, 3)->node;
+    struct test_writer writers[CROWD + 3] = {
+        {.batch = 1, .window = 1, .gap_ms = 200, .producer = 1},
+        {.batch = 7, .window = 1, .gap_ms = 7 * 2000 / SHARE, .producer = 2},
+        {.batch = 16, .window = 5, .producer = 3}};
+    for (unsigned i = 0; i < ARRAY_LEN(writers); i++) {
+        if (i >= 3) {
+            writers[i] =
+                (struct test_writer){.batch = 900, .window = 2, .producer = idempotent ? i + 1 : 0};
+        }
+        writers[i].kafka = kafka_dial(w, (leading + (i < 3 ? 0 : 1 + i % 2)) % 3);
+    }
+    run_writers(w, writers, ARRAY_LEN(writers), 50000);
+    const int64_t stored = run_writers(w, writers, ARRAY_LEN(writers), 50000);
+    CHECK(writers[0].longest_ms < 50 && is_near(writers[0].stored, 50L * 5));
+    CHECK(writers[1].longest_ms < 50 && is_near(writers[1].stored, 50L * SHARE / 2));
+    CHECK(is_near(writers[2].stored, 50L * (RATE - 5 - SHARE / 2) / (CROWD + 1)));
+    return stored / 50;
+}
+
+STORY(a_crowd_without_idempotence_leaves_others_their_share)
+{
+    CHECK(is_near(check_shares_in_crowd(w, false), CROWD * 131 + 5 + SHARE / 2 + SHARE));
+}
+
+STORY(an_idempotent_crowd_leaves_others_their_share)
+{
+    CHECK(is_near(check_shares_in_crowd(w, true), RATE));
+}
+
+/* The crowd keeps the debt at its maximum, so the shard forgives some all the time. */
+STORY(forgiven_debt_does_not_raise_the_share_of_others)
+{
+    enum { OTHERS = 24 };
+    struct test_writer writers[CROWD + OTHERS];
+    open_limited(w, 1);
+    for (unsigned i = 0; i < ARRAY_LEN(writers); i++) {
+        writers[i] = (struct test_writer){.kafka = kafka_dial(w, 0),
+                                          .batch = i < CROWD ? 50 + 10 * i : 16,
+                                          .window = i < CROWD ? 2 : 1,
+                                          .producer = i < CROWD ? 0 : i};
+    }
+    run_writers(w, writers, ARRAY_LEN(writers), 30000);
+    run_writers(w, writers, ARRAY_LEN(writers), 30000);
+    CHECK(is_near(writers[CROWD].stored, 30L * RATE / (CROWD + OTHERS)));
+}
+
+STORY(many_light_producers_share_the_limit)
+{
+    struct test_writer writers[200];
+    open_limited(w, 1);
+    for (unsigned i = 0; i < ARRAY_LEN(writers); i++) {
+        writers[i] = (struct test_writer){
+            .kafka = kafka_dial(w, 0), .batch = 5, .window = 1, .gap_ms = 500, .producer = i + 1};
+    }
+    run_writers(w, writers, ARRAY_LEN(writers), 10000);
+    CHECK(is_near(run_writers(w, writers, ARRAY_LEN(writers), 15000), 15L * RATE));
 }
 
 /* Without a limit, or with saved capacity, more arrives than the shard's queue holds. */
@@ -432,6 +499,10 @@ int main(void)
         cmocka_unit_test(producers_share_a_shard_and_a_light_one_is_not_delayed),
         cmocka_unit_test(k11_each_of_many_producers_empties_its_socket_in_time),
         cmocka_unit_test(many_idempotent_producers_share_the_limit),
+        cmocka_unit_test(a_crowd_without_idempotence_leaves_others_their_share),
+        cmocka_unit_test(an_idempotent_crowd_leaves_others_their_share),
+        cmocka_unit_test(forgiven_debt_does_not_raise_the_share_of_others),
+        cmocka_unit_test(many_light_producers_share_the_limit),
         cmocka_unit_test(k11_a_long_queue_refuses_no_batch),
         cmocka_unit_test(large_kafka_batches_and_small_native_ones_get_half_each),
         cmocka_unit_test(small_kafka_batches_and_large_native_ones_get_half_each),
