@@ -261,12 +261,21 @@ def manual():
     """Runs the manual's examples unchanged, in order."""
     with sluice.Client() as client:
         client.delete_stream("orders")
+        client.create_stream("orders", shards=2)
+        for _ in range(101):  # as many as the consumer reads
+            client.put("orders", sluice.KafkaKey(None), b"no key")
+    strict = os.environ | {"PYTHONIOENCODING": "utf-8:strict"}  # as in most locales
     with open(os.environ["SLUICE_PAGE"], encoding="utf-8") as f:
         blocks = re.findall(r"```python\n(.*?)```", f.read(), re.DOTALL)
     check("the manual has examples", len(blocks) >= 5)
     for i, block in enumerate(blocks):
         done = subprocess.run(
-            [sys.executable, "-c", block], capture_output=True, text=True, timeout=300, check=False
+            [sys.executable, "-c", block],
+            env=strict,
+            capture_output=True,
+            text=True,
+            timeout=300,
+            check=False,
         )
         check(
             f"example {i + 1} of the manual runs",

@@ -30,6 +30,7 @@ class Reading:
         # An aggregate counts as one record of lag, as do aborted records and migrated gaps.
         self.stored = len(self.model.stored) + len(self.model.aborted) + len(self.model.absent)
         self.unfinished = self.model.held.union(self.layout.open)  # shards
+        self.distribution = stream.distribution
         self.reader, self.has_lag = reader, False
 
     def check_lag(self, moment, get, wanted):
@@ -157,10 +158,11 @@ def console(r):
 # ---- Kinesis ----
 
 
-def from_kinesis(record, shard):
-    key = record.get("PartitionKey")
+def from_kinesis(r, record, shard):
+    key = record.get("PartitionKey", "")
+    no_key = "" if r.distribution == "auto" else record["SequenceNumber"]
     return {
-        "partition_key": key and key.encode(),
+        "partition_key": None if key == no_key else key.encode(),
         "data": record["Data"],
         "shard": shard,
         "sequence": record["SequenceNumber"],
@@ -180,7 +182,7 @@ def kinesis_polling(r):
         iterator = kinesis.get_shard_iterator(**start)["ShardIterator"]
         while iterator:
             page = kinesis.get_records(ShardIterator=iterator, Limit=PAGE)
-            rows += (from_kinesis(record, shard) for record in page["Records"])
+            rows += (from_kinesis(r, record, shard) for record in page["Records"])
             iterator = page.get("NextShardIterator")
             if shard in r.unfinished and not page["Records"] and page["MillisBehindLatest"] == 0:
                 break
@@ -200,7 +202,7 @@ def kinesis_push(r):
             ConsumerARN=consumer, ShardId=name, StartingPosition={"Type": "TRIM_HORIZON"}
         )["EventStream"]
         for event in (e["SubscribeToShardEvent"] for e in events):
-            rows += (from_kinesis(record, shard) for record in event["Records"])
+            rows += (from_kinesis(r, record, shard) for record in event["Records"])
             is_complete = len(rows) >= wanted or not event["Records"]
             if shard in r.unfinished and event["MillisBehindLatest"] == 0 and is_complete:
                 break
@@ -404,7 +406,8 @@ def connect(r):
 
 def from_event(record, shard_id, arrival):
     """Returns the fields of a record in an event for a function or a record processor."""
-    key = record["partitionKey"].encode() or formats.NO_KEY
+    has_key = record["partitionKey"] != record["sequenceNumber"]
+    key = record["partitionKey"].encode() if has_key else formats.NO_KEY
     if "partitionKeyBase64" in record:
         key = b64decode(record["partitionKeyBase64"])
     return formats.fields_from_extras(key, record.get("extras", {})) | {

@@ -26,7 +26,7 @@ struct event_origin {
     size_t len;
     uint64_t offset, created_s, millis_behind;
     enum aws_format format;
-    bool kms;
+    struct record_style style;
 };
 
 struct event {
@@ -80,7 +80,8 @@ static uint64_t hash_source(const struct event_origin *source)
 static bool sources_equal(const struct event_origin *a, const struct event_origin *b)
 {
     return a->offset == b->offset && a->created_s == b->created_s &&
-           a->millis_behind == b->millis_behind && a->format == b->format && a->kms == b->kms &&
+           a->millis_behind == b->millis_behind && a->format == b->format &&
+           a->style.kms == b->style.kms && a->style.key_is_optional == b->style.key_is_optional &&
            a->len == b->len && memcmp(a->data, b->data, a->len) == 0;
 }
 
@@ -181,7 +182,8 @@ struct gathering {
     uint64_t bytes, last_ms;
     uint64_t end_offset; /* of the last batch */
     unsigned records;
-    bool kms, full;
+    struct record_style style;
+    bool full;
 };
 
 /* The records of the push's present batch from s->next_offset on, as many as fit. False: it is damaged inside. */
@@ -197,7 +199,7 @@ static bool gather_batch(struct subscriber *s, struct push *p, struct gathering 
     struct record_place at = {.shard = s->shard,
                               .created_s = s->created_s,
                               .time_ms = br.header.time_ms,
-                              .kms = g->kms};
+                              .style = g->style};
     int got;
     while ((got = batch_reader_next(&br, &r)) == 1) {
         if (r.offset < s->next_offset) {
@@ -257,7 +259,7 @@ static bool records_event(struct subscriber *s, struct push *p)
                                         .created_s = s->created_s,
                                         .millis_behind = p->millis_behind,
                                         .format = s->call->format,
-                                        .kms = kinesis_has_key(s->k, s->stream_id)};
+                                        .style = kinesis_record_style(s->k, s->stream_id)};
     struct event *e = ID_TABLE_FIND(&s->k->events, hash_source(&source), struct event, other,
                                     sources_equal(&other->source, &source));
     bool may_share = p->refs == 1; /* no earlier event refers to the push's data */
@@ -267,7 +269,7 @@ static bool records_event(struct subscriber *s, struct push *p)
         p->pos = p->len;
         return send_records(s, e, p);
     }
-    struct gathering g = {.kms = source.kms};
+    struct gathering g = {.style = source.style};
     event_begin(s, &g.w);
     aws_write_key(&g.w, "Records");
     aws_write_list(&g.w);

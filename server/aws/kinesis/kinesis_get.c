@@ -156,10 +156,11 @@ static void get_fail(struct get *g, int code, const char *message)
 
 /* ---- records --------------------------------------------------------------------------------------------------------------- */
 
-bool kinesis_has_key(const struct kinesis *k, const uint8_t stream_id[16])
+struct record_style kinesis_record_style(const struct kinesis *k, const uint8_t stream_id[16])
 {
     const struct map_stream *s = cluster_map_stream_by_id(k->lane->map, stream_id);
-    return s != NULL && s->key_name != NULL;
+    return (struct record_style){.kms = s != NULL && s->key_name != NULL,
+                                 .key_is_optional = s != NULL && s->spread};
 }
 
 static void encode_record_prefix(struct record_place *at, enum aws_format format,
@@ -189,8 +190,11 @@ void kinesis_write_record(struct aws_writer *w, struct record_place *at,
     if (r->key_len != 1 || r->key[0] != (uint8_t)NO_PARTITION_KEY[0]) {
         aws_write_key(w, "PartitionKey");
         aws_write_text(w, (const char *)r->key, r->key_len);
+    } else if (!at->style.key_is_optional) {
+        /* The key is unique, so readers that group or forward records by key keep them apart. */
+        aws_member_write_text(w, "PartitionKey", sequence);
     }
-    aws_member_write_text(w, "EncryptionType", at->kms ? "KMS" : NULL);
+    aws_member_write_text(w, "EncryptionType", at->style.kms ? "KMS" : NULL);
     aws_write_object_end(w);
 }
 
@@ -220,7 +224,7 @@ static bool write_batch(struct get *g, const uint8_t *batch, size_t len, uint64_
     struct record_place at = {.shard = g->it.shard,
                               .created_s = created_s,
                               .time_ms = br.header.time_ms,
-                              .kms = kinesis_has_key(g->k, g->it.stream)};
+                              .style = kinesis_record_style(g->k, g->it.stream)};
     int got;
     while ((got = batch_reader_next(&br, &r)) == 1) {
         if (r.offset < g->next) {

@@ -9,15 +9,21 @@ bool call_iterator_seal(struct call *c, struct aws_iterator *it, char out[AWS_IT
 /* The error of a read of a shard: its limits in AWS's words; others as call_native_error(). */
 void call_read_error(struct call *c, int code, const char *message, uint32_t shard, const char *stream);
 
+/* The settings of a stream that decide how its records are shown. */
+struct record_style {
+    bool kms; /* the stream has a KMS key now; what it had when the record came is not kept */
+    bool key_is_optional; /* distribution AUTO, the only one in which Kinesis omits PartitionKey */
+};
+struct record_style kinesis_record_style(const struct kinesis *k, const uint8_t stream_id[16]);
+
 /* What the records of a batch have in common in answers and events. */
 struct record_place {
     uint32_t shard;
     uint64_t created_s, time_ms;
-    bool kms; /* the stream has a KMS key now; what it had when the record came is not kept */
+    struct record_style style;
     struct aws_object_prefix prefix; /* initially empty; encoded for the first record */
     size_t sequence_at;              /* position of the sequence number in `prefix` */
 };
-bool kinesis_has_key(const struct kinesis *k, const uint8_t stream_id[16]);
 
 /* A record, and the key "ChildShards" with its list. Data of 512 bytes and more is only referred to in CBOR (aws_writer.h). */
 void kinesis_write_record(struct aws_writer *w, struct record_place *at,
