@@ -221,6 +221,10 @@ def test_outages():
         check(f"writes meet {fault}", affected(cluster, fault), cluster.read_timeline())
 
 
+def count_partitions(producer, topic):
+    return len(producer.list_topics(topic).topics[topic].partitions)
+
+
 def test_schedule():
     with DevCluster(faults="all", seed=7) as cluster, cluster.patch_environment():
         servers = {"bootstrap.servers": cluster.bootstrap_servers}
@@ -237,7 +241,16 @@ def test_schedule():
         producer.flush()
         equal("an idempotent producer's errors", errors, {None})
         equal("its records", stored("t"), sent)
+        equal("its topic gains no partition", count_partitions(producer, "t"), 1)
     check("stalled writes count", affected(cluster, "pause"), cluster.read_timeline())
+    check("the timeline has advice", "use --faults all,split" in cluster.read_timeline())
+
+
+def test_split_of_topic():
+    with DevCluster(faults="all,split", seed=7) as cluster:
+        producer = confluent_kafka.Producer({"bootstrap.servers": cluster.bootstrap_servers})
+        producer.produce("t", "a", key="k")
+        check("a named split adds one", until(30, lambda: count_partitions(producer, "t") > 1))
 
 
 def test_slow_retry():

@@ -53,7 +53,9 @@ static bool inject_if_listed(struct dev_cluster *d, enum dev_fault fault)
     const uint64_t *injected = d->faults->injected;
     bool at_limit = fault == DEV_FAULT_SPLIT &&
                     injected[DEV_FAULT_SPLIT] >= injected[DEV_FAULT_MERGE] + EXTRA_SHARDS_MAX;
-    const struct dev_fault_request r = {.fault = fault, .any_stream = fault >= DEV_FAULT_SPLIT};
+    const struct dev_fault_request r = {.fault = fault,
+                                        .any_stream = fault >= DEV_FAULT_SPLIT,
+                                        .spares_topics = !d->options.names_split};
     return (d->options.scheduled & 1U << fault) != 0 && !at_limit &&
            dev_fault_inject(d, &r, true).done;
 }

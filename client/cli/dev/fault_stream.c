@@ -23,14 +23,17 @@ static bool request_send(struct dev_stream_fault *t, enum frame_kind kind,
 }
 
 /* Returns why a real cluster would not split or merge this stream's shards, or NULL. */
-static const char *reshard_obstacle(const Sluice__StreamInfo *s, enum dev_fault fault)
+static const char *reshard_obstacle(const Sluice__StreamInfo *s, const struct dev_fault_request *r)
 {
     if (s->scaling_paused_until_ms != 0) {
         return s->scaling_pause == NULL || s->scaling_pause->keyed_writes
                    ? "does not scale, because Kafka producers have written keys to it"
                    : "does not scale, because Kafka clients read it";
     }
-    if (fault == DEV_FAULT_SPLIT) {
+    if (r->fault == DEV_FAULT_SPLIT && r->spares_topics && s->by_partition) {
+        return "has a fixed number of partitions; to add some, use --faults all,split";
+    }
+    if (r->fault == DEV_FAULT_SPLIT) {
         bool full = s->on_demand && s->max_shards != 0 && s->shard_count >= s->max_shards;
         return full ? "has its maximum number of shards" : NULL;
     }
@@ -54,7 +57,7 @@ static bool stream_choose(struct dev_stream_fault *t)
         for (size_t i = 0; i < reply->n_streams; i++) {
             const Sluice__StreamInfo *s = reply->streams[i];
             snprintf(after, sizeof after, "%s", s->name);
-            bool suits = t->request.any_stream && reshard_obstacle(s, t->request.fault) == NULL;
+            bool suits = t->request.any_stream && reshard_obstacle(s, &t->request) == NULL;
             int rank = 2 * suits + (get_u64(s->id.data) == t->last_stream);
             if (rank > best) {
                 best = rank;
@@ -133,7 +136,7 @@ static bool stream_reshard(struct dev_stream_fault *t, const Sluice__StreamInfo 
     const Sluice__ShardInfo *above = shard_neighbor(s, shard, 1);
     const Sluice__ShardInfo *below = shard_neighbor(s, shard, -1);
     char *message = t->result->message;
-    const char *obstacle = reshard_obstacle(s, t->request.fault);
+    const char *obstacle = reshard_obstacle(s, &t->request);
     if (obstacle != NULL) {
         return err_fail(message, "the stream '%s' %s", s->name, obstacle);
     }

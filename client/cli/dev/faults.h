@@ -30,8 +30,9 @@ enum dev_fault {
 
 struct dev_fault_request {
     enum dev_fault fault;
-    char stream[256]; /* "": the stream that was written last */
-    bool any_stream;  /* if that stream cannot be resharded, another one will do */
+    char stream[256];   /* "": the stream that was written last */
+    bool any_stream;    /* if that stream cannot be resharded, another one will do */
+    bool spares_topics; /* a stream with distribution kafka gets no further partition */
 };
 
 struct dev_fault_result {

@@ -311,6 +311,7 @@ static bool fault_add(const struct cli *c, struct dev_options *o, const char *na
         return false;
     }
     o->scheduled |= fault == DEV_FAULTS ? (1U << DEV_FAULTS) - 1 : 1U << fault;
+    o->names_split |= fault == DEV_FAULT_SPLIT;
     return true;
 }
 

@@ -38,6 +38,7 @@ struct dev_options {
     unsigned n_settings, n_streams;
     const char *faults; /* the list as it was given */
     unsigned scheduled; /* a bit for each enum dev_fault in that list */
+    bool names_split;   /* the list has "split" itself, not only "all" */
     uint64_t seed;
 };
 
