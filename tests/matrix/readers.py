@@ -406,8 +406,7 @@ def connect(r):
 
 def from_event(record, shard_id, arrival):
     """Returns the fields of a record in an event for a function or a record processor."""
-    has_key = record["partitionKey"] != record["sequenceNumber"]
-    key = record["partitionKey"].encode() if has_key else formats.NO_KEY
+    key = record["partitionKey"].encode() or formats.NO_KEY
     if "partitionKeyBase64" in record:
         key = b64decode(record["partitionKeyBase64"])
     return formats.fields_from_extras(key, record.get("extras", {})) | {

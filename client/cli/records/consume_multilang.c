@@ -217,12 +217,11 @@ int multilang_initialize(struct sluice_consumer_shard *s,
 }
 
 /* Returns the partition key as a JSON string. If the key is not valid UTF-8, which AWS clients
- * never send, its non-ASCII bytes become U+FFFD. A record without a key gets its sequence number,
- * as in GetRecords. */
-static json_t *key_text(const struct sluice_consumer_record *r, const char *sequence)
+ * never send, its non-ASCII bytes become U+FFFD. A record without a key has an empty one, as in a
+ * function's event. */
+static json_t *key_text(const struct sluice_consumer_record *r)
 {
-    json_t *text = batch_key_is_null(r->key, r->key_len) ? json_string(sequence)
-                                                         : json_stringn(r->key, r->key_len);
+    json_t *text = json_stringn(r->key, batch_key_is_null(r->key, r->key_len) ? 0 : r->key_len);
     if (text != NULL) {
         return text;
     }
@@ -247,7 +246,7 @@ static json_t *record_to_json(const struct sluice_consumer_shard *s,
     char sequence[SEQNO_TEXT_MAX];
     sluice_consumer_sequence(s, r, sequence);
     return json_pack("{s:s, s:o, s:o, s:s, s:I, s:I}", "action", "record", "data",
-                     json_base64(r->data, r->data_len), "partitionKey", key_text(r, sequence),
+                     json_base64(r->data, r->data_len), "partitionKey", key_text(r),
                      "sequenceNumber", sequence, "subSequenceNumber", (json_int_t)r->sub,
                      "approximateArrivalTimestamp", (json_int_t)r->time_ms);
 }

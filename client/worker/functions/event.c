@@ -10,7 +10,6 @@
 #include "proto/aws_partition.h"
 #include "proto/base.h"
 #include "proto/base64.h"
-#include "proto/batch_extras.h"
 #include "proto/crypt.h"
 #include "proto/utf8.h"
 #include "proto/util/calendar.h"
@@ -44,18 +43,16 @@ static size_t names_size(const struct event_source *s)
            strlen(s->stream) + strlen(s->function) + (s->role != NULL ? strlen(s->role) : 0);
 }
 
-void event_format_key(struct strbuf *out, const void *key, size_t len, const char *substitute)
+void event_format_key(struct strbuf *out, const void *key, size_t len)
 {
-    if (batch_key_is_null(key, len)) {
-        key = substitute;
-        len = strlen(substitute);
-    }
     bool is_text = utf8_valid(key, len);
+    /* The Kinesis API stores this key for a record that was put without one. */
+    bool is_absent = len == 1 && *(const uint8_t *)key == 0xff;
     const struct json_style style = {
         .short_escapes = "", .escape_delete = true, .non_ascii = is_text ? NULL : "?"};
     strbuf_puts(out, "\"partitionKey\":");
-    json_quote(byte_writer_strbuf(out), key, len, &style);
-    if (!is_text) {
+    json_quote(byte_writer_strbuf(out), key, is_absent ? 0 : len, &style);
+    if (!is_text && !is_absent) {
         strbuf_puts(out, ",\"partitionKeyBase64\":");
         json_add_base64(out, key, len);
     }
@@ -64,11 +61,9 @@ void event_format_key(struct strbuf *out, const void *key, size_t len, const cha
 size_t event_record_size(const struct event_source *s, const struct sluice_consumer_record *r)
 {
     struct strbuf counter = strbuf_fixed(NULL, 0);
-    event_format_key(&counter, r->key, r->key_len, "");
-    size_t substitute = batch_key_is_null(r->key, r->key_len) ? SEQNO_TEXT_MAX : 0;
+    event_format_key(&counter, r->key, r->key_len);
     extras_json_add_member(&counter, r->extras);
-    return RECORD_OVERHEAD + names_size(s) + base64_encoded_size(r->data_len) + counter.dropped +
-           substitute;
+    return RECORD_OVERHEAD + names_size(s) + base64_encoded_size(r->data_len) + counter.dropped;
 }
 
 static void put_record(struct strbuf *t, const struct event_source *s,
@@ -77,7 +72,7 @@ static void put_record(struct strbuf *t, const struct event_source *s,
     char sequence[SEQNO_TEXT_MAX];
     event_sequence(s, r, sequence);
     strbuf_printf(t, "{\"kinesis\":{\"kinesisSchemaVersion\":\"1.0\",");
-    event_format_key(t, r->key, r->key_len, sequence);
+    event_format_key(t, r->key, r->key_len);
     extras_json_add_member(t, r->extras);
     strbuf_printf(t, ",\"sequenceNumber\":\"%s\",\"data\":\"", sequence);
     size_t encoded = base64_encoded_size(r->data_len);

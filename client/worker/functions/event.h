@@ -29,9 +29,8 @@ struct event_window {
 };
 
 /* Appends the member "partitionKey". If the key is not UTF-8, its non-ASCII bytes become '?', as in
- * the Kinesis API, and a second member, "partitionKeyBase64", has the exact key. A record without
- * a key gets `substitute`, which is its sequence number wherever AWS always has a key. */
-void event_format_key(struct strbuf *out, const void *key, size_t len, const char *substitute);
+ * the Kinesis API, and a second member, "partitionKeyBase64", has the exact key. */
+void event_format_key(struct strbuf *out, const void *key, size_t len);
 /* Returns an upper bound on the bytes that a record occupies in an event. */
 size_t event_record_size(const struct event_source *s, const struct sluice_consumer_record *r);
 /* Formats the event for `n` records; `window` may be NULL. Returns a NUL-terminated string of *len

@@ -94,12 +94,8 @@ static void test_any_key(void **state)
     assert_int_equal(json_array_size(all), N);
     assert_string_equal(text_at(json_object_get(json_array_get(all, 0), "kinesis"), "partitionKey"),
                         "a\"\\\n\x01\xc3\xa9");
-    json_t *keyless = json_object_get(json_array_get(all, 1), "kinesis");
-    assert_string_equal(text_at(keyless, "partitionKey"), text_at(keyless, "sequenceNumber"));
-    assert_null(json_object_get(keyless, "partitionKeyBase64"));
-    size_t len;
-    free(event_write(&source, &list[1], 1, NULL, &len));
-    assert_true(len <= event_record_size(&source, list[1]) + 32);
+    assert_string_equal(text_at(json_object_get(json_array_get(all, 1), "kinesis"), "partitionKey"),
+                        "");
     json_t *binary = json_object_get(json_array_get(all, 2), "kinesis");
     assert_string_equal(text_at(binary, "partitionKey"), "caf?");
     assert_string_equal(text_at(binary, "partitionKeyBase64"), "Y2Fm6Q==");

@@ -143,7 +143,7 @@ static struct sink_record failure_line(struct batch *b, const struct failed_reco
     strbuf_add(&text, line, strlen(line) - 1);
     free(line);
     strbuf_putc(&text, ',');
-    event_format_key(&text, r->key, r->key_len, ""); /* a delete record has nothing else */
+    event_format_key(&text, r->key, r->key_len); /* a delete record has nothing else */
     extras_json_add_member(&text, r->extras);
     strbuf_printf(&text, "%s%s}\n", r->detail != NULL ? "," : "",
                   r->detail != NULL ? r->detail : "");

@@ -60,11 +60,11 @@ static void record_id(const struct sink_batch *b, const struct sink_record *r, c
 }
 
 /* Returns an object with the members for the record's partition key. */
-static json_t *key_json(const struct sink_record *r, const char *sequence)
+static json_t *key_json(const struct sink_record *r)
 {
     struct strbuf text = {0};
     strbuf_putc(&text, '{');
-    event_format_key(&text, r->key, r->key_len, sequence);
+    event_format_key(&text, r->key, r->key_len);
     strbuf_putc(&text, '}');
     json_t *o = json_loadb(text.data, text.len, JSON_ALLOW_NUL, NULL);
     strbuf_free(&text);
@@ -82,7 +82,7 @@ static json_t *record_json(const struct sink_batch *b, const struct sink_record 
         seqno_format(&n, sequence);
         snprintf(shard, sizeof shard, "shardId-%012u", b->shard);
         json_t *metadata = json_pack("{s:s}", "shardId", shard);
-        json_object_update_new(metadata, key_json(r, sequence));
+        json_object_update_new(metadata, key_json(r));
         json_object_update_new(metadata,
                                json_pack("{s:I, s:s, s:I}", "approximateArrivalTimestamp",
                                          (json_int_t)r->time_ms, "sequenceNumber", sequence,
