@@ -23,20 +23,14 @@ from contextlib import ExitStack
 from pathlib import Path
 from typing import Any
 
+from checks import wait_for
+
 DISK_BYTES = 1 << 30
 FILL = 0.70
 SHARDS = 24
 LIMIT_S = 300
 FIRST_PROGRESS_S = 75
 FURTHER_PROGRESS_S = 15
-
-
-def wait_until(what: str, condition: Callable[[], bool]) -> None:
-    deadline = time.monotonic() + 120
-    while not condition():
-        if time.monotonic() > deadline:
-            raise TimeoutError(f"timed out waiting for {what}")
-        time.sleep(0.5)
 
 
 class Cluster(ExitStack):
@@ -146,14 +140,14 @@ def measure_move(build: Path, work: Path, record_bytes: int) -> str:
 
         def add_node() -> float:
             cluster.start(4, 4, "--join=true")
-            wait_until("node 4", lambda: cluster.is_ready(4))
+            wait_for("node 4", 120, lambda: cluster.is_ready(4))
             cluster.run("cluster", "rebalance")
-            wait_until("the moves", has_moved)
+            wait_for("the moves", 120, has_moved)
             return count_replicas()[3] / (3 * SHARDS)
 
         for node in old:
             cluster.start(node, len(old))
-        wait_until("the cluster", lambda: all(map(cluster.is_ready, old)))
+        wait_for("the cluster", 120, lambda: all(map(cluster.is_ready, old)))
         cluster.fill({"orders": 1}, record_bytes)
         return cluster.watch(old, add_node)
 
@@ -166,7 +160,7 @@ def measure_deletion(build: Path, work: Path, port: int, record_bytes: int) -> s
             return 0.25
 
         cluster.start(1, 1)
-        wait_until("the node", lambda: cluster.is_ready(1))
+        wait_for("the node", 120, lambda: cluster.is_ready(1))
         cluster.fill({"orders": 0.75, "clicks": 0.25}, record_bytes)
         return cluster.watch([1], delete)
 

@@ -13,9 +13,11 @@ import subprocess
 import threading
 import time
 import urllib.request
-from collections.abc import Callable, Iterator
+from collections.abc import Iterator
 from pathlib import Path
 from typing import Any
+
+from checks import wait_for
 
 NODES = (1, 2, 3, 4)
 LINK_BYTES_PER_S = 50_000_000 // 8
@@ -33,14 +35,6 @@ def address(node: int, port: int = 0) -> str:
 
 def shell(line: str) -> None:
     subprocess.run(line, shell=True, check=True)
-
-
-def wait_until(condition: Callable[[], object], what: str) -> None:
-    deadline = time.monotonic() + TIMEOUT_S
-    while not condition():
-        if time.monotonic() > deadline:
-            raise TimeoutError(what)
-        time.sleep(0.1)
 
 
 def fetch(node: int, path: str) -> str | None:
@@ -74,13 +68,13 @@ class Cluster:
         for node in NODES:
             self.add_host(node, work, stack)
             self.start_node(node, work, stack)
-        wait_until(lambda: all(fetch(n, "health/ready") is not None for n in NODES), "start")
+        wait_for("start", TIMEOUT_S, lambda: all(fetch(n, "health/ready") is not None for n in NODES))
 
     def add_host(self, node: int, work: Path, stack: contextlib.ExitStack) -> None:
         words = ["unshare", "--net", "sleep", "infinity"]
         pid = stack.enter_context(run_process(words, work / "hosts.log")).pid
         own = Path("/proc/self/ns/net").readlink()
-        wait_until(lambda: Path(f"/proc/{pid}/ns/net").readlink() != own, "network namespace")
+        wait_for("network namespace", TIMEOUT_S, lambda: Path(f"/proc/{pid}/ns/net").readlink() != own)
         enter = self.enter[node] = f"nsenter -t {pid} -n"
         shell(f"ip link add v{node} type veth peer name eth0 netns {pid}")
         stack.callback(shell, f"ip link delete v{node}")

@@ -32,8 +32,8 @@ uint64_t use_notice_write_pause_end_ms(const struct map_stream *s, bool keyed);
 void use_notice_report_write(struct lane *l, const struct caller *caller,
                              const struct map_stream *s, uint32_t partition, bool keyed);
 
-/* Call this for every stream of an authorized Fetch. It returns at once, with the wall time at which
- * the stream needs the next call if the client is still reading, or UINT64_MAX. */
+/* Call this for every stream of an authorized Fetch. It returns at once, with the wall time at
+ * which the stream needs the next call if the client is still reading, or UINT64_MAX. */
 uint64_t use_notice_report_read(struct lane *l, const struct map_stream *s);
 
 #endif
