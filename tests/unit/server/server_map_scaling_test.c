@@ -128,9 +128,12 @@ static void readers_have_a_stored_format(void **state)
     struct map_scaling *s = NULL;
     map_scaling_record_readers(&s, 7000);
     assert_int_equal(map_scaling_read_pause_end_ms(s), 7000);
+    struct out_buffer out = {0};
+    map_scaling_encode(s, &out);
+    assert_int_equal(out.len, sizeof expected);
+    out.len = 0;
     map_scaling_ignore_readers(&s, true);
     assert_int_equal(map_scaling_read_pause_end_ms(s), 0);
-    struct out_buffer out = {0};
     map_scaling_encode(s, &out);
     assert_int_equal(out.len, sizeof expected);
     assert_memory_equal(out.data, expected, sizeof expected);

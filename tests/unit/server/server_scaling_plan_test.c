@@ -30,7 +30,7 @@ struct scaling_world {
     uint64_t now_ms, split_ms;
     unsigned splits, merges, scale;
     uint32_t warm_mibps, max_shards, quota;
-    bool merges_paused;
+    bool splits_paused, merges_paused;
     struct scaling_move move;
     unsigned generations[SHARDS]; /* by shard number */
     bool silent[SHARDS];          /* by shard number, whether the shard's leader sends no reports */
@@ -122,6 +122,7 @@ static struct scaling_plan plan_of(const struct scaling_world *w)
                                          .scale = w->scale,
                                          .warm_mibps = w->warm_mibps,
                                          .max_shards = w->max_shards,
+                                         .splits_paused = w->splits_paused,
                                          .merges_paused = w->merges_paused,
                                          .move = w->move,
                                          .closed_max = 1000,
@@ -374,6 +375,9 @@ static void unknown_is_not_cold(void **state)
     }
     assert_int_equal(plan_of(w).n_steps, 0);
     w->now_ms += SCALING_COOL_MS;
+    w->splits_paused = true; /* that includes merges of cold shards */
+    assert_int_equal(plan_of(w).n_steps, 0);
+    w->splits_paused = false;
     assert_true(plan_of(w).n_steps > 0);
     for (unsigned i = 0; i < w->n; i += 2) {
         w->silent[w->shards[i].shard] = true;

@@ -96,6 +96,17 @@ STORY(a_session_whose_partitions_are_all_parked_keeps_counting)
     CHECK(leaders_stream(w)->n_open == 4 && limit_percent(w) == 100);
 }
 
+STORY(reads_of_a_topic_with_fixed_partitions_are_not_recorded)
+{
+    struct kafka_client *c = open_topic(w, 3);
+    Sluice__StreamUpdate m = SLUICE__STREAM_UPDATE__INIT;
+    m.name = (char *)"s";
+    m.distribution = SLUICE__STREAM_UPDATE__DISTRIBUTION__KAFKA;
+    change_stream(w, FRAME_STREAM_UPDATE, &m);
+    keep_reading(w, c, 3000);
+    CHECK(map_scaling_pause_end_ms(leaders_stream(w)) == 0);
+}
+
 STORY(a_fetch_does_not_wait_for_the_controller)
 {
     struct kafka_client *c = open_read_topic(w);
@@ -181,6 +192,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(one_empty_fetch_at_a_follower_counts_for_15_minutes),
         cmocka_unit_test(a_session_whose_partitions_are_all_parked_keeps_counting),
+        cmocka_unit_test(reads_of_a_topic_with_fixed_partitions_are_not_recorded),
         cmocka_unit_test(a_fetch_does_not_wait_for_the_controller),
         cmocka_unit_test(the_option_allows_splits_under_readers),
         cmocka_unit_test(warm_throughput_and_a_lower_maximum_are_requests),
