@@ -120,7 +120,6 @@ struct kafka_connection {
     struct caller caller; /* CALLER_NOBODY until it is authenticated */
     char account[13];
     bool has_codecs;             /* by ApiVersions, the client decodes all of Kafka's codecs */
-    bool assigns_from_cache;     /* the client does not refresh its metadata for a rebalance */
     bool may_lack_codecs;        /* with has_codecs: some builds of the client omit one */
     struct kafka_sasl *sasl;     /* not NULL during a SASL exchange */
     char *principal;             /* of a session (session.h); otherwise NULL */

@@ -87,11 +87,10 @@ kafka_handler kafka_handler_find(const struct kafka_api *api)
  * "kgo" is franz-go. */
 static void identify_software(struct kafka_connection *c, const char *name)
 {
-    c->assigns_from_cache =
-        str_has_prefix(name, "apache-kafka-java") || str_has_prefix(name, "kgo");
     c->may_lack_codecs =
         str_has_prefix(name, "librdkafka") || str_has_prefix(name, "confluent-kafka-");
-    c->has_codecs = c->assigns_from_cache || c->may_lack_codecs || str_has_prefix(name, "sarama");
+    c->has_codecs = c->may_lack_codecs || str_has_prefix(name, "apache-kafka-java") ||
+                    str_has_prefix(name, "kgo") || str_has_prefix(name, "sarama");
 }
 
 static int16_t choose_max_version(const struct kafka_call *call, const struct kafka_api *api)

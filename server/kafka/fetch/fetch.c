@@ -351,10 +351,6 @@ static void add_topic(struct kafka_fetch *f, struct kafka_topic *topic,
 {
     struct kafka_call *call = f->call;
     const enum append_time_scope append_time = get_append_time(topic);
-    /* The error makes the client refresh its metadata, and so discover the new partitions. */
-    if (topic->error == 0 && fetch_connection_sees_growth(f->connection, topic->stream)) {
-        topic->error = KAFKA_E_NOT_LEADER_OR_FOLLOWER;
-    }
     out->topic = in->topic;
     memcpy(out->topic_id, in->topic_id, sizeof out->topic_id);
     KAFKA_ARRAY(call, out, partitions, in->n_partitions);

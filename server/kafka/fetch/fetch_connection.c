@@ -5,7 +5,6 @@
 #include "server/kafka/fetch/fetch_session.h"
 #include "server/kafka/fetch/fetch_zone.h"
 #include "server/kafka/fetch/read_ahead.h"
-#include "server/kafka/topic_lookup.h"
 #include "server/lane/lane_pools.h"
 #include "server/shard/shard.h"
 #include "server/shard/shard_batches.h"
@@ -15,8 +14,6 @@ enum {
     PARKED_WATCH_MS = 20000,    /* on this node only, where a long poll can be canceled */
     WATCH_BYTES = 64 << 10,     /* small, because all of a request's long polls may end at once */
     WATCH_BATCH_MAX = 32 << 10, /* reading more in vain costs more than a second request */
-    RECENT_GROWTH_S = 310,      /* the clients' metadata.max.age.ms; created_s is 10 s early */
-    STREAMS_TRACKED_MAX = 16384,
     ESTIMATE_WINDOW_BYTES = 4 << 20
 };
 
@@ -39,7 +36,6 @@ static void release_connection(void *state)
     }
     id_table_deinit(&c->watches);
     fetch_zone_clear(&c->redirects);
-    id_table_deinit(&c->partition_counts);
     free(c);
 }
 
@@ -50,27 +46,9 @@ struct fetch_connection *fetch_connection_of(struct kafka_call *call)
         struct fetch_connection *c = xmalloc(sizeof *c);
         *c = (struct fetch_connection){
             .lane = call->lane, .metrics = call->metrics, .caller = call->caller};
-        c->assigns_from_cache = call->connection->assigns_from_cache;
         *slot = (struct kafka_slot){c, release_connection};
     }
     return slot->state;
-}
-
-bool fetch_connection_sees_growth(struct fetch_connection *c, const struct map_stream *s)
-{
-    uint64_t key = get_u64(s->id) | 1;
-    uintptr_t previous = (uintptr_t)id_table_get(&c->partition_counts, key);
-    if (previous == s->n_partitions || s->n_partitions == 0) {
-        return false;
-    }
-    if (c->partition_counts.n == STREAMS_TRACKED_MAX) {
-        id_table_deinit(&c->partition_counts);
-    }
-    id_table_put(&c->partition_counts, key, (void *)(uintptr_t)s->n_partitions);
-    /* The stream may also have grown between the client's Metadata and its first Fetch. */
-    return previous != 0 ||
-           (c->assigns_from_cache &&
-            kafka_topic_has_grown_within(s, RECENT_GROWTH_S, env_wall_ms(c->lane->env)));
 }
 
 /* ---- long polls ---- */

@@ -22,11 +22,10 @@ struct fetch_watch {
 struct fetch_connection {
     struct lane *lane;
     struct kafka_metrics *metrics;
-    struct id_table watches;          /* by the shard's Raft group */
-    struct id_table partition_counts; /* by stream */
-    size_t held;                      /* bytes of records in unsent responses */
-    uint64_t stored, encoded;         /* the size of recent batches before and after encoding */
-    struct read_ahead *ahead;         /* read_ahead.h; or NULL */
+    struct id_table watches;  /* by the shard's Raft group */
+    size_t held;              /* bytes of records in unsent responses */
+    uint64_t stored, encoded; /* the size of recent batches before and after encoding */
+    struct read_ahead *ahead; /* read_ahead.h; or NULL */
     uint64_t ahead_paused_until_ms;
     struct fetch_codecs codecs;
     uint64_t notice_due_ms; /* the wall time at which one of its streams must be reported as read */
@@ -43,13 +42,10 @@ struct fetch_connection {
     struct fetch_session *session; /* fetch_session.h; or NULL */
     unsigned unused_sessions;      /* created since a request last had a session id */
     size_t largest_batch;          /* of the recent ones, encoded */
-    bool assigns_from_cache;       /* as in struct kafka_connection */
 };
 
 /* Returns the state of the call's connection, and creates it if necessary. */
 struct fetch_connection *fetch_connection_of(struct kafka_call *call);
-/* Returns true once if the client's metadata may lack some of the stream's partitions. */
-bool fetch_connection_sees_growth(struct fetch_connection *c, const struct map_stream *s);
 
 /* Returns the long poll at the read's offset, or NULL if there is none or it has a waiter. */
 struct fetch_watch *fetch_watch_find(struct fetch_connection *c, const struct partition_read *read);

@@ -177,14 +177,12 @@ void fetch_session_select(struct kafka_fetch *f)
 }
 
 /* Fails a recreated topic once, so that the client refreshes its metadata and sees the new id. */
-static void check_topic(struct kafka_fetch *f, struct session_topic *known,
-                        struct kafka_topic *topic)
+static void check_topic(struct session_topic *known, struct kafka_topic *topic)
 {
     if (topic->error == 0) {
         uint64_t previous = known->stream_key;
         known->stream_key = get_u64(topic->id) | 1;
-        if (fetch_connection_sees_growth(f->connection, topic->stream) ||
-            (previous != 0 && previous != known->stream_key)) {
+        if (previous != 0 && previous != known->stream_key) {
             topic->error = KAFKA_E_NOT_LEADER_OR_FOLLOWER;
         }
     }
@@ -208,7 +206,7 @@ static void join_request(struct kafka_fetch *f, struct session_partition *e)
     fetch_select_topic(f->call, p->topic, e->topic->name, e->topic->id);
     p->topic->last_partition = e->index;
     kafka_topic_find(f->call, p->topic, KAFKA_TOPIC_READ);
-    check_topic(f, e->topic, p->topic);
+    check_topic(e->topic, p->topic);
     add_entry(f, p, e);
 }
 
@@ -218,7 +216,7 @@ void fetch_session_start(struct kafka_fetch *f)
     struct session_partition *e = TAILQ_FIRST(&s->table.active);
     for (size_t i = 0; i < f->n_partitions; i++, e = TAILQ_NEXT(e, link)) {
         if (e->topic->lookup != NULL) {
-            check_topic(f, e->topic, e->topic->lookup);
+            check_topic(e->topic, e->topic->lookup);
             e->topic->lookup = NULL;
         }
         add_entry(f, &f->partitions[i], e);

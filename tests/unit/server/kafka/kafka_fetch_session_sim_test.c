@@ -239,8 +239,7 @@ STORY(a_session_follows_splits_and_merges)
     session_forget(s, "s", 1);
     CHECK(session_poll(s) == 0);
     reshard(w, 4, NO_SHARD); /* adds a partition, and leaves the session's own alone */
-    CHECK(session_poll(s) == 1 && session_result(s, "s", 0).error == RETRIABLE);
-    CHECK(session_poll(s) == 1 && session_result(s, "s", 0).end == 1);
+    CHECK(session_poll(s) == 0);
 }
 
 STORY(consumers_survive_the_loss_of_the_leader)
@@ -491,7 +490,6 @@ STORY(a_session_by_id_never_reads_a_recreated_topic)
     CHECK(r != NULL && has_topic_id(r, old_id) && fetched_of(r, 0).n == 1);
     q->session_epoch++;
     reshard(w, 0, NO_SHARD);
-    CHECK(fetched_of(poll_by_id(c, q), 0).error == RETRIABLE);
     CHECK(fetched_of(poll_by_id(c, q), 0).n == 1);
 
     delete_topic(writer);

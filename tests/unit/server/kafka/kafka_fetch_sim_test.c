@@ -211,7 +211,7 @@ STORY(k6_records_trimmed_from_a_later_shard_are_out_of_range)
     CHECK(offset_for(c, 0, HIGHEST) == 9 && fetch_at(c, 0, 8).n == 2);
 }
 
-STORY(a_split_fails_one_fetch_and_reads_follow_the_chain)
+STORY(a_split_fails_no_fetch_and_reads_follow_the_chain)
 {
     struct kafka_client *c = open_partitions(w, 3, 1);
     write_to(c, 0, numbered(500, 5));
@@ -219,7 +219,7 @@ STORY(a_split_fails_one_fetch_and_reads_follow_the_chain)
     CHECK(fetch_at(c, 0, 0).n == 10);
     reshard(w, 0, NO_SHARD);
     write_to(c, 0, numbered(300, 5));
-    CHECK(fetch_at(c, 0, 0).error == RETRIABLE && fetch_at(c, 0, 0).n == 15);
+    CHECK(fetch_at(c, 0, 0).n == 15);
     struct fetched f = fetch_once(c, 0, 0, 1);
     CHECK(f.n == 5 && f.end == 15);
     CHECK(offset_for(c, 0, 302) == 0 && offset_for(c, 0, 505) == -1);
@@ -230,28 +230,13 @@ STORY(a_split_fails_one_fetch_and_reads_follow_the_chain)
     CHECK(fetch_at(c, 0, 7).error == KAFKA_E_OFFSET_OUT_OF_RANGE);
 }
 
-static int first_fetch_error(struct world *w, const char *software)
-{
-    struct kafka_client *c = kafka_dial(w, 0);
-    const struct kafka_api_versions_request q = {.client_software_name = software,
-                                                 .client_software_version = "1"};
-    KAFKA_CALL(c, 3, &q);
-    int error = fetch_at(c, 0, 0).error;
-    CHECK(fetch_at(c, 0, 0).n == 5);
-    return error;
-}
-
-STORY(a_split_fails_the_first_fetch_of_clients_that_assign_from_a_cache)
+/* An error would make some clients rebalance, whether or not their group has commits. */
+STORY(a_split_fails_no_fetch_of_a_new_connection)
 {
     write_to(open_partitions(w, 3, 1), 0, numbered(0, 5));
-    run_ms(w, 1000);
-    CHECK(first_fetch_error(w, "kgo") == 0);
     reshard(w, 0, NO_SHARD);
-    CHECK(first_fetch_error(w, "kgo") == RETRIABLE);
-    CHECK(first_fetch_error(w, "apache-kafka-java") == RETRIABLE);
-    CHECK(first_fetch_error(w, "librdkafka") == 0);
-    run_ms(w, 305000);
-    CHECK(first_fetch_error(w, "kgo") == 0);
+    CHECK(fetch_at(dial_software(w, 0, "kgo"), 0, 0).n == 5);
+    CHECK(fetch_at(dial_software(w, 0, "apache-kafka-java"), 0, 0).n == 5);
 }
 
 static uint64_t waiting_fetches(struct world *w)
@@ -459,8 +444,8 @@ int main(int argc, char **argv)
         cmocka_unit_test(k6_an_offset_in_the_gap_of_a_restore_returns_the_next_record),
         cmocka_unit_test(k6_the_end_of_a_restored_shard_stays_valid_after_it_expires),
         cmocka_unit_test(k6_records_trimmed_from_a_later_shard_are_out_of_range),
-        cmocka_unit_test(a_split_fails_one_fetch_and_reads_follow_the_chain),
-        cmocka_unit_test(a_split_fails_the_first_fetch_of_clients_that_assign_from_a_cache),
+        cmocka_unit_test(a_split_fails_no_fetch_and_reads_follow_the_chain),
+        cmocka_unit_test(a_split_fails_no_fetch_of_a_new_connection),
         cmocka_unit_test(long_polls_are_reused_and_end_with_the_connection),
         cmocka_unit_test(a_fetch_waits_for_min_bytes_until_max_wait),
         cmocka_unit_test(k11_only_the_first_batch_exceeds_max_bytes_and_no_partition_starves),
