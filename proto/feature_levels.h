@@ -144,10 +144,8 @@ enum {
     FEATURE_LEVEL_KEY_CREATORS = 17,
     FEATURE_LEVEL_LARGE_CLUSTERS = 17,  /* see cluster_limits.h */
     FEATURE_LEVEL_NEAR_BOUNDARIES = 17, /* see reshard_is_even() */
-    /* Groups store when they began to read a topic, and their coordinators serve ListOffsets. */
-    FEATURE_LEVEL_KAFKA_GROUP_STARTS = 17,
-    FEATURE_LEVEL_SITE_SETTINGS = 17, /* StoreBackup.node_settings */
-    ICEBERG_UPKEEP_LEVEL = 17,        /* of "j/a/", JobInfo.created_level and the new options */
+    FEATURE_LEVEL_SITE_SETTINGS = 17,   /* StoreBackup.node_settings */
+    ICEBERG_UPKEEP_LEVEL = 17,          /* of "j/a/", JobInfo.created_level and the new options */
     JOB_LEVEL_ADDED_PARTITIONS = 17,
     JOB_LEVEL_OMISSIONS = 17, /* of "j/o/" */
     JOB_LEVEL_QUERY_REVISION_3 = 17,

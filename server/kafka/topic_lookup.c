@@ -219,14 +219,6 @@ void kafka_topics_lookup(struct kafka_call *call, struct kafka_topic *topics, si
     }
 }
 
-bool kafka_topic_has_grown_within(const struct map_stream *s, uint64_t seconds, uint64_t wall_ms)
-{
-    const struct map_partition *last =
-        s->n_partitions > 0 ? &s->partitions[s->n_partitions - 1] : NULL;
-    return last != NULL && last->added_version != 0 && last->n_shards > 0 &&
-           last->shards[0]->created_s + seconds > wall_ms / 1000;
-}
-
 void kafka_topic_name_partition(struct kafka_topic *topic, int32_t partition)
 {
     topic->last_partition = partition > topic->last_partition ? partition : topic->last_partition;

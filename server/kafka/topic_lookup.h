@@ -55,10 +55,6 @@ bool kafka_topic_find(struct kafka_call *call, struct kafka_topic *topic,
 bool kafka_topic_is_visible(const struct kafka_call *call, const struct map_stream *stream,
                             enum kafka_topic_access access);
 
-/* Returns true if a partition was added to the stream in the `seconds` before `wall_ms`. The map's
- * time of that event is 10 seconds early. */
-bool kafka_topic_has_grown_within(const struct map_stream *s, uint64_t seconds, uint64_t wall_ms);
-
 /* Raises topic->last_partition to include a partition. */
 void kafka_topic_name_partition(struct kafka_topic *topic, int32_t partition);
 /* Returns 0 or the error of a partition in Fetch or ListOffsets, in the turn of the lookup. */

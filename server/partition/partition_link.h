@@ -41,8 +41,7 @@ const struct map_shard *partition_link_shard_from(const struct partition_link *l
 
 void partition_link_send(struct partition_link *link, const struct front_shard_request *request,
                          partition_link_cb cb);
-/* Sends a Position request to the shard's leader. Only searches by time include compacted
- * records. */
+/* Sends a Position request to the shard's leader. Only AT_TIMESTAMP includes compacted records. */
 void partition_link_position(struct partition_link *link, const struct map_shard *shard,
                              Sluice__Position__Kind kind, uint64_t time_ms, partition_link_cb cb);
 /* Sends a Compaction request for a Kafka offset and a timestamp to the leader of the copy. */

@@ -11,11 +11,18 @@ static bool next_item(void *arg, struct item *item)
     return value.data != NULL;
 }
 
+/* Returns true if the group was stored with starts (items.h), which are not written back. */
+static bool has_starts(const struct kafka_group *g)
+{
+    size_t tenure_pos = 15 + (3 + strlen(g->protocol_type)) + (3 + strlen(g->protocol));
+    return g->stored.bytes.data[0] == 2 && (g->stored.bytes.data[tenure_pos] & 64) != 0;
+}
+
 static void check_round_trip(struct kafka_group *g, const uint8_t *data, size_t size)
 {
     /* Offsets can raise the group's time, and a table writes only one version. */
-    bool exact =
-        g->offsets.n + g->transactions.n == 0 && g->stored.bytes.data[0] == 1 + g->table->extended;
+    bool exact = g->offsets.n + g->transactions.n == 0 &&
+                 g->stored.bytes.data[0] == 1 + g->table->extended && !has_starts(g);
     struct out_buffer loaded = {0};
     out_append(&loaded, g->stored.bytes.data, g->stored.bytes.len);
     g->table->wall_ms = g->active_ms;

@@ -98,8 +98,13 @@ def members_share_partitions() -> None:
     await_shares(4)
     members.extend(Member(group, "^sha.*") for group in GROUPS)
     await_shares(2)
+    transfer_records(4)  # the coordinator rebalances only groups with commits in all partitions
     admin.create_partitions([NewPartitions(TOPIC, 6)])[TOPIC].result()
     await_shares(3)
+    poll_until(
+        "the producer finds the partitions",
+        lambda: len(producer.list_topics(TOPIC).topics[TOPIC].partitions) == 6,
+    )
     transfer_records(6)
     for group, future in admin.describe_consumer_groups(list(GROUPS)).items():
         shares = [len(m.assignment.topic_partitions) for m in future.result().members]

@@ -1,12 +1,11 @@
 /* ListOffsets: the earliest and latest offsets of partitions, and searches by timestamp. */
-#include "server/kafka/fetch/list_offsets.h"
-
 #include "server/kafka/fetch/time_search.h"
+#include "server/kafka/handlers.h"
 #include "server/kafka/topic_lookup.h"
 #include "server/lane/stopped_shards.h"
 #include "server/partition/partition_offsets.h"
 
-enum { VERSION_WITH_HIGHEST = 7 };
+enum { TIME_LATEST = -1, TIME_EARLIEST = -2, VERSION_WITH_HIGHEST = 7 };
 enum { LOOKUPS_MAX = 32, LIST_TIMEOUT_MS = 20000 };
 /* A lookup also needs leaders that the client knows nothing of, such as the compacted copy's. It
  * waits out their elections, because some clients do not retry this request. */
@@ -19,7 +18,7 @@ struct offset_lookup {
     struct kafka_offsets_query *query;
     struct time_search search;
     const uint8_t *stream_id;
-    int64_t time_ms, start_ms;
+    int64_t time_ms;
     struct env_timer retry;
 };
 
@@ -28,7 +27,6 @@ struct list_offsets {
     struct kafka_topic *topics;
     struct front_client *searcher; /* NULL until a search by timestamp needs it */
     int32_t topic, partition;      /* the next position in the request */
-    const int64_t *starts_ms;      /* from that position on; may be NULL */
     unsigned in_flight;
     uint64_t retry_until_ms;
     struct env_timer timer;
@@ -117,7 +115,7 @@ static void on_offsets(const struct kafka_offsets *result, void *user)
 static void on_time_found(struct time_search *search, int code)
 {
     finish_lookup(container_of(search, struct offset_lookup, search), code, search->offset,
-                  search->by_arrival ? -1 : search->timestamp_ms);
+                  search->timestamp_ms);
 }
 
 /* A search may have to read records, but reveals only an offset and a timestamp. The node therefore
@@ -141,13 +139,10 @@ static void start_lookup(struct offset_lookup *x)
                                                      (uint32_t)x->out->partition_index);
     link.uncommitted =
         ((const struct kafka_list_offsets_request *)call->request)->isolation_level == 0;
-    if (time_ms == KAFKA_TIME_LATEST && x->start_ms != -1) {
-        time_search_start_by_arrival(&x->search, &link, x->start_ms, on_time_found);
-    } else if (time_ms == KAFKA_TIME_LATEST || time_ms == KAFKA_TIME_EARLIEST) {
+    if (time_ms == TIME_LATEST || time_ms == TIME_EARLIEST) {
         const struct kafka_offsets_request request = {
             stream_id, link.partition,
-            time_ms == KAFKA_TIME_LATEST ? KAFKA_OFFSETS_END : KAFKA_OFFSETS_START,
-            !link.uncommitted};
+            time_ms == TIME_LATEST ? KAFKA_OFFSETS_END : KAFKA_OFFSETS_START, !link.uncommitted};
         x->query = kafka_offsets_query(link.lane, link.client, &request, on_offsets, x);
     } else {
         link.client = call->lane->closing ? link.client : open_searcher(x->list);
@@ -165,7 +160,6 @@ static void start_next_lookup(struct offset_lookup *x)
         while (list->partition < t->n_partitions) {
             int32_t i = list->partition++;
             x->out = &response->topics[list->topic].partitions[i];
-            x->start_ms = list->starts_ms != NULL ? *list->starts_ms++ : -1;
             if (x->out->error_code == KAFKA_E_LEADER_NOT_AVAILABLE) {
                 x->stream_id = list->topics[list->topic].id;
                 x->time_ms = t->partitions[i].timestamp;
@@ -182,8 +176,7 @@ static int16_t initial_error(const struct kafka_call *call, const struct kafka_t
                              const struct kafka_list_offsets_request_partition *p)
 {
     int16_t error = kafka_topic_read_error(topic, p->partition_index);
-    int64_t lowest =
-        call->version >= VERSION_WITH_HIGHEST ? TIME_SEARCH_HIGHEST : KAFKA_TIME_EARLIEST;
+    int64_t lowest = call->version >= VERSION_WITH_HIGHEST ? TIME_SEARCH_HIGHEST : TIME_EARLIEST;
     if (p->timestamp < lowest && error != KAFKA_E_TOPIC_AUTHORIZATION_FAILED) {
         return KAFKA_E_UNSUPPORTED_VERSION;
     }
@@ -199,8 +192,7 @@ static void report_empty_partition(int64_t time_ms,
 {
     bool exists = out->partition_index >= 0 && out->partition_index < KAFKA_GROUP_STREAMS;
     out->error_code = exists ? KAFKA_E_NONE : KAFKA_E_UNKNOWN_TOPIC_OR_PARTITION;
-    out->offset =
-        exists && (time_ms == KAFKA_TIME_LATEST || time_ms == KAFKA_TIME_EARLIEST) ? 0 : -1;
+    out->offset = exists && (time_ms == TIME_LATEST || time_ms == TIME_EARLIEST) ? 0 : -1;
 }
 
 static void on_list_topics(struct kafka_call *call, void *user)
@@ -238,13 +230,12 @@ static void on_list_topics(struct kafka_call *call, void *user)
     }
 }
 
-void kafka_list_offsets_start(struct kafka_call *call, const int64_t *starts_ms)
+void kafka_handle_list_offsets(struct kafka_call *call)
 {
     const struct kafka_list_offsets_request *request = call->request;
     size_t n = (size_t)request->n_topics;
     struct list_offsets *list = call->state = kafka_call_alloc(call, sizeof *list);
     list->call = call;
-    list->starts_ms = starts_ms;
     list->topics = kafka_call_alloc(call, n * sizeof *list->topics);
     for (size_t i = 0; i < n; i++) {
         list->topics[i].name = request->topics[i].name;

@@ -117,14 +117,8 @@ static bool query_next_shard(struct time_search *t, Sluice__Position__Kind kind,
 
 static void search_shards(struct time_search *t)
 {
-    Sluice__Position__Kind kind =
-        t->by_arrival ? SLUICE__POSITION__KIND__AT_TIME : SLUICE__POSITION__KIND__AT_TIMESTAMP;
-    if (t->offset < 0 && query_next_shard(t, kind, on_shard_searched)) {
-        return;
-    }
-    if (t->by_arrival) {
-        t->offset = t->offset >= 0 ? t->offset : (int64_t)t->end;
-        t->cb(t, 0);
+    if (t->offset < 0 &&
+        query_next_shard(t, SLUICE__POSITION__KIND__AT_TIMESTAMP, on_shard_searched)) {
         return;
     }
     const struct map_shard *copy = partition_link_copy(&t->read.link);
@@ -165,7 +159,7 @@ static void on_search_range(const struct kafka_offsets *range, void *user)
     t->range = NULL;
     t->start = (uint64_t)range->start;
     t->end = (uint64_t)range->end;
-    if (range->code != 0 || (t->start == t->end && !t->by_arrival)) {
+    if (range->code != 0 || t->start == t->end) {
         t->cb(t, range->code);
     } else if (!t->highest) {
         search_shards(t);
@@ -190,13 +184,6 @@ void time_search_start(struct time_search *search, const struct partition_link *
                                                   KAFKA_OFFSETS_RANGE, !link->uncommitted};
     search->range =
         kafka_offsets_query(link->lane, link->client, &request, on_search_range, search);
-}
-
-void time_search_start_by_arrival(struct time_search *search, const struct partition_link *link,
-                                  int64_t time_ms, time_search_cb cb)
-{
-    time_search_start(search, link, time_ms, cb);
-    search->by_arrival = true;
 }
 
 void time_search_cancel(struct time_search *search)

@@ -1,5 +1,4 @@
-/* Finds a partition's first record at or after a timestamp or an arrival time, or the one with the
- * highest timestamp. */
+/* Finds a partition's first record at or after a timestamp, or the one with the highest. */
 #ifndef SLUICE_KAFKA_TIME_SEARCH_H
 #define SLUICE_KAFKA_TIME_SEARCH_H
 
@@ -16,7 +15,6 @@ struct time_search {
     struct partition_read read;
     struct kafka_offsets_query *range;
     int64_t time_ms;
-    bool by_arrival;       /* time_ms is an arrival time */
     bool highest;          /* time_ms is an upper limit of all timestamps */
     bool full_scan;        /* no record has that timestamp, so the highest one is tracked */
     bool shards_lack_copy; /* a node before feature level 15 has replied */
@@ -29,10 +27,6 @@ struct time_search {
  * search may have to read the whole partition, so the caller must limit its duration. */
 void time_search_start(struct time_search *search, const struct partition_link *link,
                        int64_t time_ms, time_search_cb cb);
-/* Like time_search_start(), for the first record that arrived at or after `time_ms`. The result is
- * only `offset`, which is the partition's end if there is no such record. It reads no records. */
-void time_search_start_by_arrival(struct time_search *search, const struct partition_link *link,
-                                  int64_t time_ms, time_search_cb cb);
 /* Cancels the callback. A finished or zeroed search is allowed. */
 void time_search_cancel(struct time_search *search);
 

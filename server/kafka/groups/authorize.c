@@ -64,7 +64,7 @@ static enum kafka_group_action action_of(const struct kafka_api *api, const void
 bool kafka_group_allows_request(const struct kafka_group_caller *c, const struct kafka_api *api,
                                 const void *request)
 {
-    return api->key == KAFKA_API_LIST_GROUPS || api->key == KAFKA_API_LIST_OFFSETS ||
+    return api->key == KAFKA_API_LIST_GROUPS ||
            kafka_group_allows(c, action_of(api, request), kafka_group_request_name(api, request));
 }
 

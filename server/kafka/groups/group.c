@@ -5,7 +5,6 @@
 
 #include "proto/util/lower_bound.h"
 #include "server/kafka/groups/capacity.h"
-#include "server/kafka/groups/growth.h"
 
 enum { ID_PREFIX_MAX = 1024 };
 
@@ -201,8 +200,5 @@ void kafka_member_remove(struct kafka_group *g, struct kafka_member *m)
     }
     kafka_group_resize(g, KAFKA_MEMBER_COST + m->stored.len, 0);
     kafka_member_free(m);
-    if (g->members.n == 0) {
-        kafka_growth_forget_topics(g);
-    }
     kafka_group_mark_dirty(g);
 }

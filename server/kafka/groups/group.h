@@ -140,7 +140,6 @@ struct kafka_group {
     /* For growth.h. */
     struct kafka_group_list followed; /* the assigned topics, by id */
     uint64_t followed_map_version, growth_pause_end_ms;
-    uint64_t reset_end_ms; /* until then, a member may be applying auto.offset.reset */
 };
 
 void kafka_group_list_insert(struct kafka_group_list *list, size_t index, void *element);

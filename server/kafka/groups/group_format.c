@@ -4,7 +4,6 @@
 
 #include "server/kafka/groups/capacity.h"
 #include "server/kafka/groups/consumer.h"
-#include "server/kafka/groups/growth.h"
 #include "server/kafka/groups/shares.h"
 #include "server/shard/items.h"
 
@@ -12,7 +11,7 @@ enum {
     VERSION_WHOLE = 1,
     VERSION_PAGED = 2,
     HAS_CREATOR = 0x80,       /* a flag in the tenure */
-    HAS_STARTS = 0x40,        /* another flag in the tenure */
+    HAS_STARTS = 0x40,        /* another one, which only release 0.5.0 sets */
     UNPAGED_BYTES_MAX = 4096, /* a smaller group is cheaper as one item */
     PROFILES_PER_PAGE = 4,
     STATES_PER_PAGE = 8,
@@ -63,28 +62,6 @@ static void encode_epochs(const struct kafka_member *m, struct out_buffer *out)
     out_u32(out, (uint32_t)m->previous_epoch);
 }
 
-static uint32_t count_starts(const struct kafka_group *g)
-{
-    uint32_t n = 0;
-    for (size_t i = 0; i < g->followed.n; i++) {
-        n += ((const struct kafka_followed_topic *)g->followed.at[i])->start_ms != 0;
-    }
-    return n;
-}
-
-static void encode_starts(const struct kafka_group *g, struct out_buffer *out)
-{
-    out_u32(out, count_starts(g));
-    for (size_t i = 0; i < g->followed.n; i++) {
-        const struct kafka_followed_topic *topic = g->followed.at[i];
-        if (topic->start_ms != 0) {
-            out_bytes(out, topic->id, sizeof topic->id);
-            out_u64(out, topic->start_ms);
-            out_u32(out, topic->start_partitions);
-        }
-    }
-}
-
 static void encode_head(const struct kafka_group *g, int version, struct out_buffer *out)
 {
     out_u8(out, (uint8_t)version);
@@ -95,8 +72,7 @@ static void encode_head(const struct kafka_group *g, int version, struct out_buf
     kafka_item_write_string(out, g->protocol_type);
     kafka_item_write_string(out, g->protocol);
     if (version == VERSION_PAGED) {
-        out_u8(out, (uint8_t)(g->tenure | (g->creator != NULL ? HAS_CREATOR : 0) |
-                              (count_starts(g) > 0 ? HAS_STARTS : 0)));
+        out_u8(out, (uint8_t)(g->tenure | (g->creator != NULL ? HAS_CREATOR : 0)));
         if (g->creator != NULL) {
             kafka_item_write_string(out, g->creator);
         }
@@ -144,10 +120,6 @@ static void encode_topics(const struct kafka_group *g, int version, struct kafka
     out_u32(&p->bytes, (uint32_t)g->topics.n);
     for (size_t i = 0; i < g->topics.n; i++) {
         encode_topic(g->topics.at[i], version, &p->bytes);
-    }
-    if (count_starts(g) > 0) {
-        sluice_assert(version == VERSION_PAGED);
-        encode_starts(g, &p->bytes);
     }
     while (p->bytes.len - start > page_bytes * TOPIC_PAGES_MAX) {
         page_bytes *= 2;
@@ -276,19 +248,11 @@ static void decode_topic(struct kafka_group *g, int version, struct cursor *c)
     }
 }
 
-static void decode_starts(struct kafka_group *g, struct cursor *c)
+static void skip_starts(struct cursor *c)
 {
-    size_t n = kafka_item_read_count(c, START_SIZE);
-    c->bad |= n == 0 || g->members.n == 0;
-    for (size_t i = 0; i < n && !c->bad; i++) {
-        const struct kafka_followed_topic *previous = i > 0 ? g->followed.at[i - 1] : NULL;
-        struct kafka_followed_topic topic = {0};
-        cursor_bytes(c, topic.id, sizeof topic.id);
-        topic.start_ms = cursor_u64(c);
-        topic.start_partitions = cursor_u32(c);
-        c->bad |= topic.start_ms == 0 || topic.start_ms > INT64_MAX ||
-                  (previous != NULL && memcmp(previous->id, topic.id, sizeof topic.id) >= 0);
-        kafka_growth_load_topic(g, &topic);
+    for (size_t n = kafka_item_read_count(c, START_SIZE); n > 0; n--) {
+        uint8_t start[START_SIZE];
+        cursor_bytes(c, start, sizeof start);
     }
 }
 
@@ -363,7 +327,7 @@ bool kafka_group_decode(struct kafka_group *g, struct kafka_bytes bytes)
         decode_topic(g, version, c);
     }
     if (has_starts) {
-        decode_starts(g, c);
+        skip_starts(c);
     }
     for (size_t i = 0; version == VERSION_PAGED && i < g->members.n && !c->bad; i++) {
         decode_state(g, g->members.at[i], c);

@@ -1,17 +1,13 @@
-/* Markers and each topic's start are stored. A new coordinator derives the rest from the stored
- * assignments. */
+/* Only markers are stored. A new coordinator derives the rest from the stored assignments. */
 #include "server/kafka/groups/growth.h"
 
-#include "server/kafka/groups/capacity.h"
 #include "server/kafka/groups/classic.h"
-#include "server/kafka/groups/mixed.h"
 #include "server/kafka/groups/offsets.h"
 #include "server/kafka/groups/pending_offsets.h"
-#include "server/kafka/topic_lookup.h"
 
 #define STREAMS_ASSIGNOR "stream" /* Kafka Streams schedules its own rebalances */
 
-enum { START_COST = 32 }; /* bytes that a stored start counts toward the limits */
+enum { CHECK_PERIOD_MS = 1000 }; /* so that not every heartbeat scans the group's offsets */
 
 /* ---- markers: the offset -1 in partition 0, which acts as a first commit (K7) ---- */
 
@@ -41,6 +37,22 @@ static void set_marker(struct kafka_group *g, const struct map_stream *s, uint32
     }
 }
 
+/* Excludes the partitions of earlier assignments, which the group would otherwise read again. */
+static void raise_marker(struct kafka_group *g, const struct kafka_followed_topic *topic)
+{
+    const struct map_stream *s = cluster_map_stream_by_id(g->table->map, topic->id);
+    if (s == NULL || !has_only_marker(g, s->name)) {
+        return;
+    }
+    struct kafka_group_offset marker = *kafka_group_offset_first(g, s->name);
+    if (marker.first_partitions < topic->first_missing) {
+        marker.first_partitions = topic->first_missing;
+        marker.dirty = true;
+        kafka_group_offset_set(g, &marker);
+        kafka_group_mark_changed(g);
+    }
+}
+
 void kafka_growth_expire_markers(struct kafka_group *g)
 {
     for (size_t i = g->offsets.n; i-- > 0;) {
@@ -60,57 +72,7 @@ static int compare_followed(const void *id, const void *element)
     return memcmp(id, topic->id, sizeof topic->id);
 }
 
-/* Returns NULL if the stream is NULL, or if the group does not follow it. */
-static struct kafka_followed_topic *find_followed(const struct kafka_group *g,
-                                                  const struct map_stream *s)
-{
-    size_t index;
-    return s != NULL ? kafka_group_list_search(&g->followed, s->id, compare_followed, &index)
-                     : NULL;
-}
-
-static void remove_followed(struct kafka_group *g, size_t index)
-{
-    struct kafka_followed_topic *topic = g->followed.at[index];
-    if (topic->start_ms != 0) {
-        kafka_group_resize(g, START_COST, 0);
-        kafka_group_mark_dirty(g);
-    }
-    kafka_group_list_remove(&g->followed, index);
-    free(topic);
-}
-
-void kafka_growth_forget_topics(struct kafka_group *g)
-{
-    while (g->followed.n > 0) {
-        remove_followed(g, g->followed.n - 1);
-    }
-}
-
-void kafka_growth_load_topic(struct kafka_group *g, const struct kafka_followed_topic *stored)
-{
-    struct kafka_followed_topic *topic = xmalloc(sizeof *topic);
-    *topic = *stored;
-    kafka_group_list_append(&g->followed, topic);
-    kafka_group_resize(g, 0, START_COST);
-    /* The previous coordinator may just have served an OffsetFetch. */
-    g->reset_end_ms = g->table->now_ms + KAFKA_GROWTH_RESET_MS;
-}
-
-static void record_start(struct kafka_group *g, struct kafka_followed_topic *topic,
-                         uint32_t partitions)
-{
-    if (topic->start_ms == 0 && g->table->map->level >= FEATURE_LEVEL_KAFKA_GROUP_STARTS &&
-        kafka_group_fits(g, 0, START_COST)) {
-        topic->start_ms = g->table->wall_ms;
-        topic->start_partitions = partitions;
-        kafka_group_resize(g, 0, START_COST);
-        kafka_group_mark_dirty(g);
-    }
-}
-
-static void note_partition(struct kafka_group *g, const uint8_t id[16], uint32_t partition,
-                           size_t reader)
+static void note_partition(struct kafka_group *g, const uint8_t id[16], uint32_t partition)
 {
     if (partition >= KAFKA_ELEMENTS_MAX) {
         return;
@@ -122,9 +84,6 @@ static void note_partition(struct kafka_group *g, const uint8_t id[16], uint32_t
         topic = xcalloc(1, sizeof *topic);
         memcpy(topic->id, id, sizeof topic->id);
         kafka_group_list_insert(&g->followed, index, topic);
-    }
-    if (!topic->assigned || g->members.at[reader] == g->leader) {
-        topic->reader = reader;
     }
     topic->assigned = true;
     topic->first_missing = (uint32_t)max_u64(topic->first_missing, partition + 1);
@@ -140,16 +99,7 @@ static void note_classic_member(struct kafka_group *g, const struct kafka_member
     for (int32_t i = 0; code == 0 && i < a.n_assigned_partitions; i++) {
         const struct map_stream *s = kafka_groups_topic(g->table, a.assigned_partitions[i].topic);
         for (int32_t k = 0; s != NULL && k < a.assigned_partitions[i].n_partitions; k++) {
-            note_partition(g, s->id, (uint32_t)a.assigned_partitions[i].partitions[k], m->index);
-        }
-    }
-    struct kafka_consumer_protocol_subscription subscription;
-    bool known = kafka_mixed_subscription(&m->profile, &arena, &subscription);
-    for (int32_t i = 0; known && i < subscription.n_topics; i++) {
-        struct kafka_followed_topic *topic =
-            find_followed(g, kafka_groups_topic(g->table, subscription.topics[i]));
-        if (topic != NULL) {
-            topic->subscribed = true;
+            note_partition(g, s->id, (uint32_t)a.assigned_partitions[i].partitions[k]);
         }
     }
     arena_deinit(&arena);
@@ -163,23 +113,23 @@ static void detect_growth(struct kafka_group *g, struct kafka_followed_topic *to
         topic->first_missing++; /* the assignor has omitted it on purpose */
     }
     uint32_t previous = topic->partitions != 0 ? topic->partitions : topic->first_missing;
-    record_start(g, topic, previous);
     /* The group's leader may know more partitions than this node. */
     topic->partitions = (uint32_t)max_u64(topic->first_missing, s->n_partitions);
     if (topic->partitions > previous) {
-        topic->attempts = 0;
+        topic->rebalanced = false;
         set_marker(g, s, previous);
     }
 }
 
-static void compare_assignments(struct kafka_group *g)
+/* `are_new` is false if only the map or the coordinator has changed. */
+static void compare_assignments(struct kafka_group *g, bool are_new)
 {
     g->followed_map_version = g->table->map->version;
     kafka_group_offsets_prune(g);
     for (size_t i = 0; i < g->topics.n; i++) {
         const struct kafka_group_topic *topic = g->topics.at[i];
         if (topic->subscribed) {
-            note_partition(g, topic->id, topic->n_partitions - 1, 0);
+            note_partition(g, topic->id, topic->n_partitions - 1);
         }
     }
     if (!g->consumer_protocol && strcmp(g->protocol_type, KAFKA_CONSUMER_PROTOCOL_TYPE) == 0) {
@@ -190,29 +140,56 @@ static void compare_assignments(struct kafka_group *g)
     for (size_t i = g->followed.n; i-- > 0;) {
         struct kafka_followed_topic *topic = g->followed.at[i];
         const struct map_stream *s = cluster_map_stream_by_id(g->table->map, topic->id);
-        /* A cooperative rebalance may be moving all of a subscribed topic's partitions. */
-        if (s == NULL || (!topic->assigned && !topic->subscribed)) {
-            remove_followed(g, i);
+        if (s == NULL || !topic->assigned) {
+            kafka_group_list_remove(&g->followed, i);
+            free(topic);
             continue;
         }
-        if (topic->assigned) {
-            detect_growth(g, topic, s);
+        if (are_new && topic->partitions == 0) {
+            raise_marker(g, topic); /* it is from members that have left */
         }
-        topic->assigned = topic->subscribed = false;
+        detect_growth(g, topic, s);
+        topic->assigned = false;
     }
 }
 
 void kafka_growth_check(struct kafka_group *g)
 {
     if (g->followed_map_version != g->table->map->version) {
-        compare_assignments(g);
+        compare_assignments(g, false);
     }
 }
 
 void kafka_growth_note_assignments(struct kafka_group *g)
 {
+    for (size_t i = 0; i < g->followed.n; i++) {
+        raise_marker(g, g->followed.at[i]);
+    }
     g->growth_pause_end_ms = g->table->now_ms + KAFKA_GROWTH_PAUSE_MS;
-    compare_assignments(g);
+    compare_assignments(g, true);
+}
+
+/* ---- forced rebalances ---- */
+
+/* Returns false if a rebalance could make a member apply auto.offset.reset again. That includes
+ * original partitions without an owner, which the rebalance may assign. */
+static bool has_all_positions(const struct kafka_group *g)
+{
+    for (size_t i = 0; i < g->followed.n; i++) {
+        const struct kafka_followed_topic *topic = g->followed.at[i];
+        const struct map_stream *s = cluster_map_stream_by_id(g->table->map, topic->id);
+        for (uint32_t k = 0; k < topic->first_missing; k++) {
+            if (kafka_group_position(g, s->name, (int32_t)k).offset < 0) {
+                return false;
+            }
+        }
+    }
+    return true;
+}
+
+static bool needs_rebalance(const struct kafka_followed_topic *topic)
+{
+    return topic->first_missing < topic->partitions && !topic->rebalanced;
 }
 
 void kafka_growth_rebalance(struct kafka_group *g)
@@ -221,122 +198,18 @@ void kafka_growth_rebalance(struct kafka_group *g)
         strcmp(g->protocol, STREAMS_ASSIGNOR) == 0) {
         return;
     }
+    g->growth_pause_end_ms = g->table->now_ms + CHECK_PERIOD_MS;
     const struct kafka_followed_topic *grown = NULL;
     for (size_t i = 0; i < g->followed.n; i++) {
-        struct kafka_followed_topic *topic = g->followed.at[i];
-        if (topic->first_missing < topic->partitions && topic->attempts < KAFKA_GROWTH_ATTEMPTS) {
-            topic->attempts++;
-            grown = topic;
-        }
+        grown = needs_rebalance(g->followed.at[i]) ? g->followed.at[i] : grown;
     }
-    if (grown != NULL) {
-        /* Java and franz-go assign from cached metadata, which only a failed Fetch refreshes. */
-        if (grown->reader < g->members.n) {
-            g->leader = g->members.at[grown->reader];
-        }
-        kafka_group_report(g, KAFKA_EVENT_GROWN,
-                           cluster_map_stream_by_id(g->table->map, grown->id)->name);
-        kafka_classic_rebalance(g);
+    if (grown == NULL || !has_all_positions(g)) {
+        return;
     }
-}
-
-/* ---- resets of partitions without a commit (K7) ---- */
-
-/* ListOffsets names neither a group nor a member, so this is the closest possible match. */
-static bool is_from_member(const struct kafka_group *g, const struct kafka_group_op *op)
-{
-    for (size_t i = 0; i < g->members.n; i++) {
-        const struct kafka_member *m = g->members.at[i];
-        if (strcmp(m->profile.client_id, op->client_id) == 0 &&
-            strcmp(m->profile.client_host, op->client_host) == 0) {
-            return true;
-        }
-    }
-    return false;
-}
-
-void kafka_growth_expect_reset(struct kafka_group *g, const struct kafka_group_op *op)
-{
-    if (is_from_member(g, op)) {
-        g->reset_end_ms = g->table->now_ms + KAFKA_GROWTH_RESET_MS;
-    }
-}
-
-/* Returns true if a topic has recently grown while the group was reading it. The rebalance then
- * also resets the group's other topics. */
-static bool has_recent_growth(const struct kafka_group *g)
-{
     for (size_t i = 0; i < g->followed.n; i++) {
-        const struct kafka_followed_topic *topic = g->followed.at[i];
-        const struct map_stream *s = cluster_map_stream_by_id(g->table->map, topic->id);
-        if (s != NULL && topic->start_ms != 0 && s->n_partitions > topic->start_partitions &&
-            kafka_topic_has_grown_within(s, KAFKA_GROWTH_PERIOD_S, g->table->wall_ms)) {
-            return true;
-        }
+        ((struct kafka_followed_topic *)g->followed.at[i])->rebalanced = true;
     }
-    return false;
-}
-
-static bool has_commit(const struct kafka_group *g)
-{
-    for (size_t i = 0; i < g->offsets.n; i++) {
-        if (((const struct kafka_group_offset *)g->offsets.at[i])->offset >= 0) {
-            return true;
-        }
-    }
-    return false;
-}
-
-/* Lowers the times of the partitions in which the group has no position. */
-static void list_group_starts(const struct kafka_group *g, struct kafka_list_offsets_response *r)
-{
-    /* Without a limit, each split would repeat everything for a group that never commits. */
-    int64_t oldest_ms = has_commit(g) ? 0 : (int64_t)g->table->wall_ms - KAFKA_GROWTH_REPLAY_MS;
-    for (int32_t i = 0; i < r->n_topics; i++) {
-        struct kafka_list_offsets_response_topic *out = &r->topics[i];
-        const struct kafka_followed_topic *topic =
-            find_followed(g, kafka_groups_topic(g->table, out->name));
-        if (topic == NULL || topic->start_ms == 0) {
-            continue;
-        }
-        int64_t start_ms = (int64_t)topic->start_ms - KAFKA_GROWTH_CLOCK_SKEW_MS;
-        start_ms = start_ms > oldest_ms ? start_ms : oldest_ms;
-        for (int32_t k = 0; k < out->n_partitions; k++) {
-            struct kafka_list_offsets_response_partition *p = &out->partitions[k];
-            if (kafka_group_position(g, out->name, p->partition_index).offset < 0) {
-                p->timestamp = (int64_t)min_u64((uint64_t)p->timestamp, (uint64_t)start_ms);
-            }
-        }
-    }
-}
-
-static void list_partitions(struct kafka_group_op *op)
-{
-    const struct kafka_list_offsets_request *q = op->request;
-    struct kafka_list_offsets_response *r = op->response;
-    KAFKA_ARENA_ARRAY(&op->arena, r, topics, q->n_topics);
-    for (int32_t i = 0; i < q->n_topics; i++) {
-        struct kafka_list_offsets_response_topic *out = &r->topics[i];
-        out->name = q->topics[i].name;
-        KAFKA_ARENA_ARRAY(&op->arena, out, partitions, q->topics[i].n_partitions);
-        for (int32_t k = 0; k < out->n_partitions; k++) {
-            out->partitions[k].partition_index = q->topics[i].partitions[k].partition_index;
-        }
-    }
-}
-
-int16_t kafka_growth_list_starts(struct kafka_groups *t, struct kafka_group_op *op)
-{
-    struct kafka_list_offsets_response *r = op->response;
-    for (size_t i = 0; i < t->groups.n; i++) {
-        const struct kafka_group *g = t->groups.at[i];
-        if (t->now_ms < g->reset_end_ms && has_recent_growth(g) && is_from_member(g, op) &&
-            op->allows(op, KAFKA_CHECK_LISTED_GROUP, g->name)) {
-            if (r->n_topics == 0) {
-                list_partitions(op);
-            }
-            list_group_starts(g, r);
-        }
-    }
-    return 0;
+    kafka_group_report(g, KAFKA_EVENT_GROWN,
+                       cluster_map_stream_by_id(g->table->map, grown->id)->name);
+    kafka_classic_rebalance(g);
 }

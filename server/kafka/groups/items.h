@@ -18,8 +18,7 @@
  *   head      = u8 consumer protocol | u8 classic state | i32 generation | u64 active ms
  *               | string protocol type | string protocol
  *   tenure    = u8 tenure, or u8 128 + tenure | string creator; 64 is added if there are starts
- *   starts    = nothing, or from level 17 on:
- *               u32 n | n * (16 bytes topic id | u64 start ms | u32 partitions), by id
+ *   starts    = nothing, or u32 n | n * 28 bytes, which release 0.5.0 wrote and which are ignored
  *   epochs    = i32 epoch | i32 previous epoch
  *   ownership = i32 epoch | u8 revoking
  *   profile   = string id, client id, host, instance id | u32 session ms | u32 rebalance ms

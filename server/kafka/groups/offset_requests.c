@@ -1,7 +1,6 @@
 /* OffsetCommit, TxnOffsetCommit, OffsetFetch and OffsetDelete. */
 #include "server/kafka/groups/classic.h"
 #include "server/kafka/groups/consumer.h"
-#include "server/kafka/groups/growth.h"
 #include "server/kafka/groups/mixed.h"
 #include "server/kafka/groups/offsets.h"
 #include "server/kafka/groups/pending_offsets.h"
@@ -332,7 +331,6 @@ int16_t kafka_group_fetch_offsets(struct kafka_group *g, struct kafka_group_op *
         fetch_all_topics(g, op, out);
         return 0;
     }
-    kafka_growth_expect_reset(g, op);
     KAFKA_ARENA_ARRAY(&op->arena, out, topics, q->n_topics);
     for (int32_t i = 0; i < q->n_topics; i++) {
         if (!fetch_named_topic(g, op, &q->topics[i], &out->topics[i])) {

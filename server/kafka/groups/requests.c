@@ -62,7 +62,6 @@ const char *kafka_group_request_name(const struct kafka_api *api, const void *re
         return q->n_groups_names == 1 ? q->groups_names[0] : NULL;
     }
     case KAFKA_API_LIST_GROUPS:
-    case KAFKA_API_LIST_OFFSETS:
         return "";
     default:
         return NULL;

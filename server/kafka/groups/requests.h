@@ -20,8 +20,8 @@ void kafka_group_stream_name(unsigned slot, char name[KAFKA_GROUP_STREAM_NAME_SI
 const struct map_stream *kafka_group_stream(const struct cluster_map *map, const char *account,
                                             unsigned slot);
 
-/* Returns the group of a request, and "" for ListGroups and ListOffsets. Returns NULL if the
- * request is not for a coordinator, or does not name exactly one group. */
+/* Returns the group of a request, and "" for ListGroups. Returns NULL if the request is not for a
+ * coordinator, or does not name exactly one group. */
 const char *kafka_group_request_name(const struct kafka_api *api, const void *request);
 /* Makes the response of such a request report an error. */
 void kafka_group_response_fail(const struct kafka_api *api, const void *request, void *response,

@@ -225,9 +225,6 @@ static int16_t dispatch(struct kafka_groups *t, struct kafka_group_op *op, const
     if (op->api->key == KAFKA_API_LIST_GROUPS) {
         return kafka_groups_list(t, op);
     }
-    if (op->api->key == KAFKA_API_LIST_OFFSETS) {
-        return kafka_growth_list_starts(t, op);
-    }
     size_t index = (size_t)(op->api - kafka_apis);
     if (strlen(name) > KAFKA_GROUP_NAME_MAX ||
         (name[0] == '\0' && !handlers[index].allows_empty_name)) {
@@ -262,7 +259,6 @@ void kafka_groups_apply(struct kafka_groups *t, struct kafka_group_op *op)
 
 void kafka_groups_tick(struct kafka_groups *t)
 {
-    follow_feature_level(t);
     t->deadline_ms = UINT64_MAX;
     for (size_t i = t->groups.n; i-- > 0;) {
         struct kafka_group *g = t->groups.at[i];

@@ -48,8 +48,7 @@ enum kafka_group_check {
     KAFKA_CHECK_ADMINISTRATOR       /* may the caller exceed a share? */
 };
 
-/* A request for one group, for which the owner has authorized the caller, or ListGroups or
- * ListOffsets. */
+/* A request for one group, or ListGroups. The owner has authorized the caller for that group. */
 struct kafka_group_op {
     const struct kafka_api *api;
     int16_t version;

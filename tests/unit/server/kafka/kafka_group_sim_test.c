@@ -1,4 +1,5 @@
 /* Tests groups in simulated clusters: K7, K8, failover, permissions and native requests. */
+#include "server/kafka/groups/exchange.h"
 #include "server/kafka/groups/requests.h"
 #include "server/kafka/groups/stats.h"
 #include "server/kafka/protocol/operations.h"
@@ -104,6 +105,56 @@ STORY(k7_a_new_partition_is_read_from_its_start)
     const Sluice__KafkaGroupInfo *info = query(dial(w, other), "g", "")->groups[0];
     CHECK(info->lag_known && info->records_behind == 3 && info->n_partitions == 3);
     CHECK(info->partitions[0]->end_offset == 5);
+}
+
+static struct kafka_list_offsets_request *end_request(struct kafka_client *c)
+{
+    struct kafka_list_offsets_request *q = KAFKA_NEW(c, list_offsets_request);
+    KAFKA_ARRAY(c, q, topics, 1)->name = "t";
+    KAFKA_ARRAY(c, q->topics, partitions, 1)->timestamp = -1;
+    return q;
+}
+
+STORY(k7_a_member_without_a_commit_gets_the_true_end_after_a_split)
+{
+    struct kafka_client *c = open_cluster(w);
+    const struct kafka_consumer_group_heartbeat_response *joined =
+        KAFKA_CALL(c, 1, consumer_request((struct test_member){"g", "x", NULL, 0}, "t"));
+    CHECK(joined->error_code == 0);
+    put_some(w, 5);
+    split_shard(w, 0);
+    CHECK(committed(c, "g", 0) == -1);
+    const struct kafka_list_offsets_response *r = KAFKA_CALL(c, 7, end_request(c));
+    CHECK(r->topics->partitions->error_code == 0 && r->topics->partitions->offset == 5);
+}
+
+static void on_exchange_done(struct kafka_group_exchange *x, int code)
+{
+    *(int *)x->user = code;
+    kafka_group_exchange_close(x);
+}
+
+/* After a split, a node of release 0.5.0 sends ListOffsets to all coordinators. It ignores this
+ * error, and returns the true offset. */
+STORY(a_coordinator_refuses_the_list_offsets_of_release_0_5_0_at_once)
+{
+    struct kafka_client *c = open_cluster(w);
+    CHECK(commit(c, outsider("g"), 1) == 0);
+    struct lane *l = w->nodes[(select_coordinator(w) + 1) % 3].node->shared.lanes[0];
+    const struct caller anyone = {.kind = CALLER_ANYONE};
+    int code = 0;
+    struct kafka_group_exchange x = {.caller = {l, &anyone, ACCOUNT},
+                                     .client = front_client_open_for_lane(l, &anyone, ACCOUNT),
+                                     .slot = kafka_group_slot("g"),
+                                     .api = &kafka_apis[KAFKA_INDEX_LIST_OFFSETS],
+                                     .version = 7,
+                                     .request = end_request(c),
+                                     .done = on_exchange_done,
+                                     .user = &code};
+    CHECK(kafka_group_exchange_start(&x) == 0);
+    run_ms(w, 100);
+    CHECK(code == SLUICE_E_PROTOCOL && committed(c, "g", 0) == 1);
+    front_client_close(x.client);
 }
 
 STORY(k7_an_isolated_node_does_not_deny_an_offset)
@@ -523,6 +574,8 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(k7_a_new_partition_is_read_from_its_start),
+        cmocka_unit_test(k7_a_member_without_a_commit_gets_the_true_end_after_a_split),
+        cmocka_unit_test(a_coordinator_refuses_the_list_offsets_of_release_0_5_0_at_once),
         cmocka_unit_test(k7_an_isolated_node_does_not_deny_an_offset),
         cmocka_unit_test(k8_a_paused_member_cannot_commit),
         cmocka_unit_test(k8_an_isolated_coordinator_acknowledges_nothing),

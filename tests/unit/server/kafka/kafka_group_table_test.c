@@ -546,17 +546,40 @@ static void a_creator_matches_the_golden_file(void **state)
     check_golden_items("server_kafka_groups_fuzz.creator");
 }
 
-static void starts_match_the_golden_file(void **state)
+static void store_item(const struct item *item)
+{
+    const struct item_write write = {.op = ITEM_PUT,
+                                     .key = item->key,
+                                     .key_len = item->key_len,
+                                     .value = item->value,
+                                     .value_len = item->value_len,
+                                     .expected = ITEM_ANY};
+    uint8_t entry[1024];
+    items_writes_encode(&write, 1, entry);
+    size_t size = items_writes_size(&write, 1);
+    assert_int_equal(items_apply(rig.items, entry, size, ITEMS_KAFKA_BYTES_MAX), ITEMS_DONE);
+}
+
+static void a_group_with_the_starts_of_release_0_5_0_loads(void **state)
 {
     (void)state;
+    uint8_t golden[1024];
+    size_t len = golden_read("server_kafka_groups_fuzz.starts", golden, sizeof golden);
+    struct item item;
+    assert_true(next_golden_item(&(struct cursor){.p = golden, .left = len}, &item));
+    for (size_t shorter = 0; shorter < item.value_len; shorter++) {
+        put_u32(golden + 4 + item.key_len, (uint32_t)shorter);
+        assert_false(loads(golden, len));
+    }
     set_level(17);
     struct test_member x = {"g", "x", NULL, 0};
     subscribe(&x, "a", "b");
-    fail_over();
-    check_golden_items("server_kafka_groups_fuzz.starts");
+    store_item(&item);
+    fail_over(); /* compares the loaded group with the one that was just formed */
+    assert_int_equal(commit(x, "b", 1, 5), 0);
     advance(KAFKA_CONSUMER_SESSION_MS);
     fail_over();
-    advance(KAFKA_UNUSED_GROUP_RETENTION_MS);
+    advance(KAFKA_GROUP_RETENTION_MS);
     assert_int_equal(items_count(rig.items), 0);
 }
 
@@ -612,7 +635,7 @@ int main(void)
         RIG_TEST(slow_patterns_delay_only_those_of_their_user),
         RIG_TEST(a_transaction_matches_the_golden_file),
         RIG_TEST(a_creator_matches_the_golden_file),
-        RIG_TEST(starts_match_the_golden_file),
+        RIG_TEST(a_group_with_the_starts_of_release_0_5_0_loads),
         RIG_TEST(items_match_the_golden_file),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
