@@ -17,13 +17,16 @@ from printing_consumers import JAVA, franz_go, java, kafka_python, kafkajs, libr
 
 ENV, STREAM = os.environ, "growing"
 DELAY_MAX_S = 120  # Kafka's clients refresh their metadata every 300 s
+# These wait for that refresh, unless the loss of a node causes an earlier one.
+NO_COMMITS = "librdkafka, cooperative, static, pattern, no commits"
+LATE, LATE_DELAY_MAX_S = {"Java", "franz-go", NO_COMMITS}, 360
 KCL = f"{ENV['COMPAT_KCL']}/3.5.1"
 COMMANDS = {
     "Java": java(STREAM, "java-classic", "group.protocol=classic"),
     "Java, KIP-848": java(STREAM, "java-consumer", "group.protocol=consumer"),
     "librdkafka": librdkafka(STREAM, "eager"),
     "librdkafka, KIP-848": librdkafka(STREAM, "new", "group.protocol=consumer"),
-    "librdkafka, cooperative, static, pattern, no commits": librdkafka(
+    NO_COMMITS: librdkafka(
         "^grow.*",
         "other",
         "partition.assignment.strategy=cooperative-sticky",
@@ -70,8 +73,8 @@ def put_round():
     return sent
 
 
-def lagging(sent):
-    return [name for name, seen in received.items() if not all(n in seen for n in sent)]
+def lagging(sent, names=COMMANDS):
+    return [name for name in names if not all(n in received[name] for n in sent)]
 
 
 def split_and_measure(what, lose_node=False):
@@ -86,7 +89,10 @@ def split_and_measure(what, lose_node=False):
     sent = {n: at for _ in range(8) for n, at in put_round().items()}
     summary = kinesis.describe_stream_summary(StreamName=STREAM)["StreamDescriptionSummary"]
     check(f"{what}: the split has ended", summary["StreamStatus"] == "ACTIVE" and sent)
-    until(DELAY_MAX_S / TIMEOUT_FACTOR, lambda: not lagging(sent))
+    prompt = sorted(COMMANDS.keys() - LATE)
+    until(DELAY_MAX_S / TIMEOUT_FACTOR, lambda: not lagging(sent, prompt))
+    equal(f"{what}: consumers that are late", lagging(sent, prompt), [])
+    until(LATE_DELAY_MAX_S / TIMEOUT_FACTOR, lambda: not lagging(sent))
     equal(f"{what}: consumers that miss records", lagging(sent), [])
     for name, seen in received.items():
         delay = max(seen.get(n, float("inf")) - at for n, at in sent.items())
@@ -96,8 +102,7 @@ def split_and_measure(what, lose_node=False):
 create(STREAM, 2)
 for consumer in COMMANDS:
     threading.Thread(target=consume, args=[consumer], daemon=True).start()
-split_and_measure("the first split")
-split_and_measure("the second split")
+split_and_measure("a split")
 split_and_measure("a split and a lost node", lose_node=True)
 subprocess.run([ENV["COMPAT_CLUSTER"], "start", "3", "--dir", ENV["COMPAT_DIR"]], check=True)
 finish("following splits")

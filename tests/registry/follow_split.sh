@@ -10,5 +10,5 @@ COMPAT_KCL=$("$repo/tests/registry/kcl/build" 3.5.1) || exit
 must "the server starts" kafka_up
 export COMPAT_FRANZ COMPAT_KCL COMPAT_NODE=$node COMPAT_CLASSPATH=${java[-1]}
 export AWS_REGION=$AWS_DEFAULT_REGION AWS_EC2_METADATA_DISABLED=true
-program 300 "$python" "$repo/tests/registry/follow_split.py"
+program 900 "$python" "$repo/tests/registry/follow_split.py"
 kafka_check_nodes

@@ -1,8 +1,9 @@
 """Adds a partition while groups work through a burst and records wait in a quiet partition.
 
 Each consumer is a process that prints its records into a small pipe, which is read slowly. With
-Apache Kafka, CreatePartitions replaces the split, and the new partitions stay empty, because most
-clients would find them only after five minutes.
+Apache Kafka, CreatePartitions replaces the split. No group may then miss or repeat a record of the
+original partitions. On Sluice, the groups in FOLLOW_AT_ONCE must also read the added partitions
+from their start. The others find them after five minutes, as in Kafka; see follow_split.py.
 """
 
 import atexit
@@ -11,6 +12,7 @@ import os
 import subprocess
 import threading
 import time
+from collections import Counter
 
 from checks import equal, finish, until, wait_for
 from confluent_kafka import ConsumerGroupState, Producer
@@ -34,16 +36,20 @@ MEMBERS = {
     ],
     "librdkafka-cooperative": [librdkafka(TOPIC, "librdkafka-cooperative", COOPERATIVE)] * 2,
     "librdkafka-848": [librdkafka(TOPIC, "librdkafka-848", KIP_848)] * 2,
+    "librdkafka-848-no-commits": [
+        librdkafka(TOPIC, "librdkafka-848-no-commits", KIP_848, "enable.auto.commit=false")
+    ],
     "franz-go": [franz_go(TOPIC)],
     "python": [kafka_python(TOPIC)],
     "js": [kafkajs(TOPIC)],
 }
 START_AT_EARLIEST = {"librdkafka-earliest", "franz-go"}
+FOLLOW_AT_ONCE = set(MEMBERS) - {"java", "java-no-commits", "librdkafka-no-commits", "franz-go"}
 
 admin = AdminClient({"bootstrap.servers": SERVERS, "client.id": "admin"})
 producer = Producer({"bootstrap.servers": SERVERS})
 numbers = itertools.count()
-received = {group: set() for group in MEMBERS}
+received = {group: Counter() for group in MEMBERS}
 
 
 def consume(group, command):
@@ -54,7 +60,7 @@ def consume(group, command):
     atexit.register(process.kill)
     for line in process.stdout:
         if line.strip().isdigit():
-            received[group].add(int(line))
+            received[group][int(line)] += 1
             time.sleep(1 / RECORDS_PER_S)
 
 
@@ -78,8 +84,13 @@ def is_stable(group):
     )
 
 
-def count_missing(records):
-    return {group: len(records - seen) for group, seen in received.items() if records - seen}
+def await_records(what, records, groups=MEMBERS):
+    def count_missing():
+        missing = {group: len(records - received[group].keys()) for group in groups}
+        return {group: n for group, n in missing.items() if n}
+
+    until(20, lambda: not count_missing())
+    equal(f"{what}: missed records", count_missing(), {})
 
 
 def add_partition(number):
@@ -92,26 +103,29 @@ def add_partition(number):
 
 
 def grow_during_burst(quiet, added):
+    """Returns the records of the added partition."""
     records = write(0, BURST)
-    wait_for("the burst begins", 10, lambda: all(records & seen for seen in received.values()))
+    wait_for("the burst begins", 10, lambda: all(records & s.keys() for s in received.values()))
     records |= write(quiet, WAITING)
     add_partition(added)
-    if ON_SLUICE:
-        records |= write(added, WAITING)
-    until(20, lambda: not count_missing(records))
-    equal(f"partition {added}: records that groups have missed", count_missing(records), {})
+    in_added = write(added, WAITING)
+    await_records(f"partition {added} is added", records)
+    return in_added
 
 
 admin.create_topics([NewTopic(TOPIC, PARTITIONS)])[TOPIC].result()
 old = set().union(*(write(partition, 5) for partition in range(PARTITIONS)))
-time.sleep(2)  # a reset allows for a second of clock skew
 for name, commands in MEMBERS.items():
     for member in commands:
         threading.Thread(target=consume, args=[name, member], daemon=True).start()
 wait_for("the groups are stable", 40, lambda: all(map(is_stable, MEMBERS)))
 time.sleep(10)  # members find their positions; the coordinator's pause after an assignment ends
-grow_during_burst(quiet=1, added=PARTITIONS)
-grow_during_burst(quiet=2, added=PARTITIONS + 1)
+in_added = grow_during_burst(quiet=1, added=PARTITIONS)
+in_added |= grow_during_burst(quiet=2, added=PARTITIONS + 1)
+await_records("the last quiet partition", write(3, WAITING))  # librdkafka now commits to all four
+if ON_SLUICE:
+    await_records("the added partitions", in_added, FOLLOW_AT_ONCE)
 for name, seen in received.items():
-    equal(f"{name}: earlier records", seen & old, old if name in START_AT_EARLIEST else set())
+    equal(f"{name}: earlier records", old & seen.keys(), old if name in START_AT_EARLIEST else set())
+    equal(f"{name}: repeated records", seen.total() - len(seen), 0)
 finish("slow consumers while a topic grows")

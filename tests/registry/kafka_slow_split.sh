@@ -1,5 +1,5 @@
 #!/bin/bash
-# Slow consumers with default settings skip no record of a quiet partition when their topic grows.
+# Slow consumers with default settings skip and repeat no record when their topic grows.
 . "$(dirname "${BASH_SOURCE[0]}")/../kafka/kafka.bash"
 
 must "the Python clients are installed" kafka_python_ready
