@@ -17,7 +17,7 @@ from printing_consumers import JAVA, franz_go, java, kafka_python, kafkajs, libr
 
 ENV, STREAM = os.environ, "growing"
 DELAY_MAX_S = 120  # Kafka's clients refresh their metadata every 300 s
-# These wait for that refresh, unless the loss of a node causes an earlier one.
+# These wait for that refresh, unless a failed request causes an earlier one.
 NO_COMMITS = "librdkafka, cooperative, static, pattern, no commits"
 LATE, LATE_DELAY_MAX_S = {"Java", "franz-go", NO_COMMITS}, 360
 KCL = f"{ENV['COMPAT_KCL']}/3.5.1"
