@@ -118,6 +118,7 @@ static struct kafka_client *open_large_table(struct world *w)
 {
     table_has_noise = true;
     struct kafka_client *c = open_compacted(w, EAGER);
+    announce_reader(c);
     for (int key = 0; key < KEYS; key += PER_BATCH) {
         write_keys(c, 0, key, PER_BATCH, VALUE_BYTES);
     }

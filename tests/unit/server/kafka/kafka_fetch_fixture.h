@@ -48,6 +48,14 @@ static inline struct fetched fetch_at(struct kafka_client *c, int partition, int
     return fetch_once(c, partition, offset, INT32_MAX);
 }
 
+/* The first Fetch of a stream changes the map, which discards reads ahead and activates parked
+ * partitions. This lets that happen. */
+static inline void announce_reader(struct kafka_client *c)
+{
+    fetch_at(c, 0, 0);
+    run_ms(c->w, 1000);
+}
+
 static inline const struct kafka_list_offsets_response_partition *
 list_offset(struct kafka_client *c, int partition, int64_t timestamp)
 {

@@ -277,8 +277,7 @@ STORY(a_preferred_replica_is_reported_in_place_of_records)
 {
     w->tune = use_zones;
     struct kafka_client *writer = open_partitions(w, 3, 2);
-    fetch_at(writer, 0, 0); /* the first Fetch changes the map, which activates parked partitions */
-    run_ms(w, 1000);
+    announce_reader(writer);
     struct session_consumer *s = session_open(kafka_dial(w, 0), 1);
     s->next->rack_id = "b";
     s->next->max_wait_ms = 5000;

@@ -90,8 +90,7 @@ STORY(k6_a_map_from_before_a_split_does_not_end_the_partition)
 {
     struct kafka_client *c = open_topic(w, 3);
     write_to(c, 0, numbered(0, 5));
-    fetch_at(c, 0, 0); /* the first Fetch changes the map, which would replace the old one */
-    run_ms(w, 1000);
+    announce_reader(c);
     struct cluster_map *before = cluster_map_ref(w->nodes[0].node->map);
     reshard(w, 0, NO_SHARD);
     write_to(c, 0, numbered(5, 5));

@@ -7,6 +7,7 @@ enum { TOTAL = 90, VALUE_BYTES = 100000, PER_RESPONSE = 10 };
 static struct kafka_client *open_filled_topic(struct world *w, unsigned nodes)
 {
     struct kafka_client *c = open_topic(w, nodes);
+    announce_reader(c);
     struct kafka_bytes fields = fields_of(NULL, xcalloc(1, VALUE_BYTES), VALUE_BYTES);
     for (int64_t i = 0; i < TOTAL; i++) {
         struct test_batch b = {0};
@@ -92,6 +93,7 @@ STORY(small_batches_fill_responses_and_are_read_ahead)
     /* The last response takes exactly one read, after which the shard has no more. */
     enum { BYTES = 2000, LIMIT = 440000, FULL = 3 * BATCH_READ_MAX, ALL = 10 * BATCH_READ_MAX };
     struct kafka_client *c = open_topic(w, 1);
+    announce_reader(c);
     for (int i = 0; i < ALL; i++) {
         write_sized(c, BYTES);
     }

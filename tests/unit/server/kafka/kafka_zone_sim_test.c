@@ -311,6 +311,7 @@ STORY(readers_leave_a_lagging_replica_and_return)
     set_sync_ms(w, 8000);
     stream_records(w, 20, FALLBACK_MS);
     set_sync_ms(w, 1);
+    stream_records(w, 16, FALLBACK_MS); /* two flushes in flight keep their delay */
     check_return(w);
 }
 
