@@ -37,10 +37,7 @@ class Cluster(ExitStack):
     def __init__(self, build: Path, work: Path, port: int) -> None:
         super().__init__()
         self.build, self.work, self.port = build, work / str(port), port
-        self.environment = {
-            "PATH": os.environ["PATH"],
-            "SLUICE_ENDPOINTS": self.address(1),
-        }
+        self.environment = {"PATH": os.environ["PATH"], "SLUICE_ENDPOINTS": self.address(1)}
 
     def address(self, node: int, offset: int = 0) -> str:
         return f"127.0.0.1:{self.port + 10 * node + offset}"
@@ -55,33 +52,18 @@ class Cluster(ExitStack):
         subprocess.run(["mount", "-o", "loop", image, disk], check=True)
         self.callback(subprocess.run, ["umount", disk], check=True)
         cluster = ",".join(f"{i}={self.address(i)}" for i in range(1, members + 1))
-        command = [
-            str(self.build / "sluiced"),
-            f"--data={disk}/data",
-            f"--node-id={node}",
-        ]
-        command += [
-            f"--listen={self.address(node)}",
-            f"--kinesis={self.address(node, 1)}",
-        ]
-        command += [
-            f"--admin={self.address(node, 2)}",
-            f"--cluster={cluster}",
-            "--lanes=2",
-        ]
+        command = [str(self.build / "sluiced"), f"--data={disk}/data", f"--node-id={node}"]
+        command += [f"--listen={self.address(node)}", f"--kinesis={self.address(node, 1)}"]
+        command += [f"--admin={self.address(node, 2)}", f"--cluster={cluster}", "--lanes=2"]
         command += ["--segment-max=16MiB", "--disk-reserve=8MiB"]
         log = self.enter_context((self.work / f"{node}.log").open("w"))
-        process = subprocess.Popen(
-            [*command, *options], env=self.environment, stderr=log
-        )
+        process = subprocess.Popen([*command, *options], env=self.environment, stderr=log)
         self.callback(process.wait)
         self.callback(process.kill)
 
     def get(self, node: int, path: str) -> str:
         opener = urllib.request.build_opener(urllib.request.ProxyHandler({}))
-        with opener.open(
-            f"http://{self.address(node, 2)}/{path}", timeout=30
-        ) as response:
+        with opener.open(f"http://{self.address(node, 2)}/{path}", timeout=30) as response:
             return str(response.read().decode())
 
     def is_ready(self, node: int) -> bool:
@@ -93,15 +75,11 @@ class Cluster(ExitStack):
 
     def metric(self, nodes: list[int], name: str) -> float:
         pages = "".join(self.get(node, "metrics") for node in nodes)
-        return sum(
-            map(float, re.findall(rf"^sluice_{name} (\S+)$", pages, re.MULTILINE))
-        )
+        return sum(map(float, re.findall(rf"^sluice_{name} (\S+)$", pages, re.MULTILINE)))
 
     def run(self, *words: object) -> Any:
         command = [str(self.build / "sluice"), "-o", "json", *map(str, words)]
-        return subprocess.run(
-            command, env=self.environment, capture_output=True, check=True
-        ).stdout
+        return subprocess.run(command, env=self.environment, capture_output=True, check=True).stdout
 
     def used(self, nodes: list[int]) -> int:
         return sum(shutil.disk_usage(self.work / str(node)).used for node in nodes)
@@ -112,10 +90,7 @@ class Cluster(ExitStack):
 
         def put(stream: str, total_bytes: float) -> None:
             records = round(total_bytes * shares[stream] / record_bytes)
-            options = [
-                f"--stream={stream}",
-                f"--shards={round(SHARDS * shares[stream])}",
-            ]
+            options = [f"--stream={stream}", f"--shards={round(SHARDS * shares[stream])}"]
             options += [f"--records={records}", f"--record-size={record_bytes}B"]
             rate = round((24 << 20) * shares[stream] / record_bytes)
             depth = round((48 if record_bytes <= 4096 else 256) * shares[stream])
@@ -123,11 +98,7 @@ class Cluster(ExitStack):
 
         while (missing := FILL * size - self.used([1])) > size / 200:
             with ThreadPoolExecutor() as pool:
-                list(
-                    pool.map(
-                        put, shares, [max(missing * 0.8, size / 100)] * len(shares)
-                    )
-                )
+                list(pool.map(put, shares, [max(missing * 0.8, size / 100)] * len(shares)))
 
     def watch(self, nodes: list[int], release: Callable[[], float]) -> str:
         """Calls `release`, which returns the share of the records that the nodes have released."""
@@ -138,19 +109,12 @@ class Cluster(ExitStack):
         payload -= carried
         share = release()
         began = time.monotonic()
-        deadline, best, freed, reached = (
-            began + FIRST_PROGRESS_S,
-            0.0,
-            0.0,
-            "not reached",
-        )
+        deadline, best, freed, reached = (began + FIRST_PROGRESS_S, 0.0, 0.0, "not reached")
         while time.monotonic() < min(deadline, began + LIMIT_S):
             time.sleep(1)
             # A pool that shrinks frees no released bytes, and one that grows takes them.
             segments = self.metric(nodes, "journal_segment_bytes")
-            freed = max(min(used - self.used(nodes), stored - segments), 0) / (
-                share * payload
-            )
+            freed = max(min(used - self.used(nodes), stored - segments), 0) / (share * payload)
             if freed >= 0.8 and best < 0.8:
                 reached = f"after {time.monotonic() - began:.0f} s"
             if freed > best + 0.01 or freed >= 0.8 > best:
@@ -168,16 +132,11 @@ def measure_move(build: Path, work: Path, record_bytes: int) -> str:
     with Cluster(build, work, 31000) as cluster:
 
         def count_replicas() -> list[int]:
-            return [
-                n["replicas"]
-                for n in json.loads(cluster.run("cluster", "status"))["nodes"]
-            ]
+            return [n["replicas"] for n in json.loads(cluster.run("cluster", "status"))["nodes"]]
 
         def has_moved() -> bool:
             replicas = count_replicas()
-            return (
-                sum(replicas) == 3 * SHARDS and sum(replicas[3:]) >= 3 * SHARDS // 4 - 2
-            )
+            return sum(replicas) == 3 * SHARDS and sum(replicas[3:]) >= 3 * SHARDS // 4 - 2
 
         def add_node() -> float:
             cluster.start(4, 4, "--join=true")
@@ -209,14 +168,8 @@ def measure_deletion(build: Path, work: Path, port: int, record_bytes: int) -> s
 def measure(build: Path, work: Path) -> dict[str, str]:
     with ThreadPoolExecutor() as pool:
         rows = {
-            "a move, records of 16 KiB": pool.submit(
-                measure_move, build, work, 16 << 10
-            ),
-            "a deletion, 4 KiB": pool.submit(
-                measure_deletion, build, work, 31100, 4 << 10
-            ),
-            "a deletion, 64 KiB": pool.submit(
-                measure_deletion, build, work, 31200, 64 << 10
-            ),
+            "a move, records of 16 KiB": pool.submit(measure_move, build, work, 16 << 10),
+            "a deletion, 4 KiB": pool.submit(measure_deletion, build, work, 31100, 4 << 10),
+            "a deletion, 64 KiB": pool.submit(measure_deletion, build, work, 31200, 64 << 10),
         }
     return {f"space freed after {label}": row.result() for label, row in rows.items()}

@@ -23,9 +23,7 @@ NODES = (1, 2, 3, 4)
 LINK_BYTES_PER_S = 50_000_000 // 8
 PUT_BYTES = 16384
 PUTS_PER_S = 115  # each of the three remaining nodes receives all of them
-OLD_RECORDS = (
-    26000  # their repair lasts longer than the measurement, even at the full spare rate
-)
+OLD_RECORDS = 26000  # their repair lasts longer than the measurement, even at the full spare rate
 MEASURE_S = 20
 TIMEOUT_S = 60
 OPENER = urllib.request.build_opener(urllib.request.ProxyHandler({}))
@@ -50,10 +48,7 @@ def fetch(node: int, path: str) -> str | None:
 @contextlib.contextmanager
 def run_process(words: list[str], log: Path) -> Iterator[subprocess.Popen[bytes]]:
     env = {k: v for k, v in os.environ.items() if not k.startswith(("SLUICE_", "AWS_"))}
-    with (
-        log.open("ab") as file,
-        subprocess.Popen(words, stderr=file, env=env) as process,
-    ):
+    with log.open("ab") as file, subprocess.Popen(words, stderr=file, env=env) as process:
         try:
             yield process
         finally:
@@ -74,9 +69,7 @@ class Cluster:
             self.add_host(node, work, stack)
             self.start_node(node, work, stack)
         wait_for(
-            "start",
-            TIMEOUT_S,
-            lambda: all(fetch(n, "health/ready") is not None for n in NODES),
+            "start", TIMEOUT_S, lambda: all(fetch(n, "health/ready") is not None for n in NODES)
         )
 
     def add_host(self, node: int, work: Path, stack: contextlib.ExitStack) -> None:
@@ -84,37 +77,22 @@ class Cluster:
         pid = stack.enter_context(run_process(words, work / "hosts.log")).pid
         own = Path("/proc/self/ns/net").readlink()
         wait_for(
-            "network namespace",
-            TIMEOUT_S,
-            lambda: Path(f"/proc/{pid}/ns/net").readlink() != own,
+            "network namespace", TIMEOUT_S, lambda: Path(f"/proc/{pid}/ns/net").readlink() != own
         )
         enter = self.enter[node] = f"nsenter -t {pid} -n"
         shell(f"ip link add v{node} type veth peer name eth0 netns {pid}")
         stack.callback(shell, f"ip link delete v{node}")
         shell(f"ip link set v{node} master hub up && {enter} ip link set lo up")
-        shell(
-            f"{enter} ip addr add 10.9.0.{node}/24 dev eth0 && {enter} ip link set eth0 up"
-        )
+        shell(f"{enter} ip addr add 10.9.0.{node}/24 dev eth0 && {enter} ip link set eth0 up")
 
     def start_node(self, node: int, work: Path, stack: contextlib.ExitStack) -> None:
         words = [*self.enter[node].split(), str(self.build / "sluiced")]
         words += ["--data", str(work / f"links-{node}"), "--node-id", str(node)]
         words += ["--listen", address(node), "--kinesis", address(node, 1)]
-        words += [
-            "--admin",
-            address(node, 2),
-            "--tls",
-            "off",
-            "--lanes",
-            "2",
-            "--pool-max",
-            "0",
-        ]
+        words += ["--admin", address(node, 2), "--tls", "off", "--lanes", "2", "--pool-max", "0"]
         words += ["--limits", "off", "--replace-after-s", "2"]
         words += ["--cluster", ",".join(f"{n}={address(n)}" for n in NODES)]
-        self.processes[node] = stack.enter_context(
-            run_process(words, work / f"links-{node}.log")
-        )
+        self.processes[node] = stack.enter_context(run_process(words, work / f"links-{node}.log"))
 
     def limit_links(self) -> None:
         bucket = f"root tbf rate {LINK_BYTES_PER_S * 8} burst 64k latency 50ms"
@@ -125,15 +103,11 @@ class Cluster:
     def run(self, command: str) -> str:
         env = {"SLUICE_ENDPOINTS": ",".join(address(n) for n in NODES[:-1])}
         words = [str(self.build / "sluice"), *command.split()]
-        return subprocess.run(
-            words, env=env, check=True, stdout=subprocess.PIPE, text=True
-        ).stdout
+        return subprocess.run(words, env=env, check=True, stdout=subprocess.PIPE, text=True).stdout
 
     def put_steadily(self, seconds: int) -> dict[str, Any]:
         options = f"--record-size {PUT_BYTES} --rate {PUTS_PER_S} --duration {seconds}s"
-        return dict(
-            json.loads(self.run(f"bench put --stream live {options}").splitlines()[-1])
-        )
+        return dict(json.loads(self.run(f"bench put --stream live {options}").splitlines()[-1]))
 
 
 def stored_bytes() -> float:
@@ -158,9 +132,7 @@ def measure(build: Path, work: Path) -> dict[str, str]:
         stored, began = stored_bytes(), time.monotonic()
         puts = cluster.put_steadily(MEASURE_S)
         copied = (stored_bytes() - stored) / 3 - puts["records"] * PUT_BYTES
-        spare = (time.monotonic() - began) * LINK_BYTES_PER_S - puts[
-            "records"
-        ] * PUT_BYTES
+        spare = (time.monotonic() - began) * LINK_BYTES_PER_S - puts["records"] * PUT_BYTES
     return {
         "Puts during a repair on links that are 30% used, p50": f"{puts['p50_ms']:.0f} ms",
         "Puts during a repair on links that are 30% used, p99": f"{puts['p99_ms']:.0f} ms",

@@ -21,9 +21,7 @@ from checks import check, equal, finish, until, wait_for
 from confluent_kafka.admin import AdminClient, NewPartitions
 
 KAFKA = {"bootstrap.servers": os.environ["KAFKA_BOOTSTRAP_SERVERS"]}
-KEYS = (
-    60  # each is written twice a second, which is three times the limit of four shards
-)
+KEYS = 60  # each is written twice a second, which is three times the limit of four shards
 WARNING = "an on-demand stream is above its usual limits, and does not grow"
 
 
@@ -38,20 +36,14 @@ def describe(stream):
 
 
 def find_warnings(stream):
-    logs = "".join(
-        log.read_text() for log in Path(os.environ["COMPAT_DIR"]).glob("node-*/log")
-    )
+    logs = "".join(log.read_text() for log in Path(os.environ["COMPAT_DIR"]).glob("node-*/log"))
     return re.findall(f"{WARNING}.*stream={stream} .*", logs)
 
 
 def count_held_back(stream):
     opener = urllib.request.build_opener(urllib.request.ProxyHandler({}))
-    addresses = re.findall(
-        r"(?:127\.0\.0\.1|localhost):\d+", os.environ["ADMIN_ENDPOINTS"]
-    )
-    pages = "".join(
-        opener.open(f"http://{a}/metrics").read().decode() for a in addresses
-    )
+    addresses = re.findall(r"(?:127\.0\.0\.1|localhost):\d+", os.environ["ADMIN_ENDPOINTS"])
+    pages = "".join(opener.open(f"http://{a}/metrics").read().decode() for a in addresses)
     pattern = rf'^sluice_stream_held_back_shards{{stream="{stream}".* (\d+)$'
     return sum(map(int, re.findall(pattern, pages, re.MULTILINE)))
 
@@ -76,9 +68,7 @@ class Load(Background):
         began = time.monotonic()
         while not self.stopping:
             time.sleep(max(0, began + self.rounds / 2 - time.monotonic()))
-            records = [
-                {"PartitionKey": str(k), "Data": str(self.rounds)} for k in range(KEYS)
-            ]
+            records = [{"PartitionKey": str(k), "Data": str(self.rounds)} for k in range(KEYS)]
             reply = kinesis.put_records(StreamName=self.stream, Records=records)
             self.refused += reply["FailedRecordCount"]
             self.rounds += 1
@@ -110,11 +100,7 @@ def start_reading(stream, *options):
 def await_advice(stream, cause):
     """Checks every report of the pause, and returns the words of the command in the log."""
     (warning,) = wait_for(f"{stream}: the warning", 60, lambda: find_warnings(stream))
-    check(
-        f"{stream}: the log",
-        re.search(rf'cause="{cause}" until=\d+-', warning),
-        warning,
-    )
+    check(f"{stream}: the log", re.search(rf'cause="{cause}" until=\d+-', warning), warning)
     for command in "explain", "describe":
         text = sluice("stream", command, stream)
         found = re.search(rf"paused until \S.* because of {cause}\b", text)
@@ -125,10 +111,7 @@ def await_advice(stream, cause):
 
 
 def await_growth(stream, what, shards=5):
-    check(
-        f"{stream}: {what}",
-        until(70, lambda: describe(stream)["open_shards"] >= shards),
-    )
+    check(f"{stream}: {what}", until(70, lambda: describe(stream)["open_shards"] >= shards))
 
 
 def readers_leave():
@@ -138,15 +121,8 @@ def readers_leave():
         time.sleep(1)
         check("left: the partitions stay", describe("left")["partitions"] == 4)
     load.stop()
-    check(
-        "left: all records arrive",
-        until(20, lambda: reader.received == load.rounds * KEYS),
-    )
-    equal(
-        "left: refused and misordered records",
-        (load.refused, reader.misordered),
-        (0, 0),
-    )
+    check("left: all records arrive", until(20, lambda: reader.received == load.rounds * KEYS))
+    equal("left: refused and misordered records", (load.refused, reader.misordered), (0, 0))
     equal("left: warnings", len(find_warnings("left")), 1)
     reader.stop()
     load = Load("left")
@@ -160,9 +136,7 @@ def warm_throughput():
     command = await_advice("warm", "Kafka reads")
     check("warm: the request warns", "keys will move" in sluice(*command[1:]))
     await_growth("warm", "the advice adds enough shards", 12)
-    check(
-        "warm: no shard is held back", until(60, lambda: count_held_back("warm") == 0)
-    )
+    check("warm: no shard is held back", until(60, lambda: count_held_back("warm") == 0))
     load.stop()
     reader.stop()
 
@@ -171,19 +145,8 @@ def automatic_splits():
     reader, load = start_reading("automatic", "--max-shards", "4"), Load("automatic")
     await_advice("automatic", "Kafka reads")
     (warning,) = find_warnings("automatic")
-    check(
-        "automatic: the advice",
-        re.search("--max-shards.*--kafka-splits automatic", warning),
-    )
-    sluice(
-        "stream",
-        "update",
-        "automatic",
-        "--max-shards",
-        "16",
-        "--kafka-splits",
-        "automatic",
-    )
+    check("automatic: the advice", re.search("--max-shards.*--kafka-splits automatic", warning))
+    sluice("stream", "update", "automatic", "--max-shards", "16", "--kafka-splits", "automatic")
     equal("automatic: the option", describe("automatic")["kafka_splits"], "automatic")
     await_growth("automatic", "it grows under its reader")
     load.stop()
@@ -197,15 +160,9 @@ def keyed_writes():
     equal("keyed: the Kafka record", producer.flush(30), 0)
     load = Load("keyed")
     command = await_advice("keyed", "Kafka writes with keys")
-    equal(
-        "keyed: the advice",
-        command[:4],
-        ["kafka-topics.sh", "--alter", "--topic", "keyed"],
-    )
+    equal("keyed: the advice", command[:4], ["kafka-topics.sh", "--alter", "--topic", "keyed"])
     admin = AdminClient(KAFKA)
-    admin.create_partitions([NewPartitions("keyed", int(command[-1]))])[
-        "keyed"
-    ].result()
+    admin.create_partitions([NewPartitions("keyed", int(command[-1]))])["keyed"].result()
     await_growth("keyed", "the advice adds enough shards", 12)
     load.stop()
 

@@ -13,9 +13,7 @@ class Writer(NamedTuple):
     """Every writer can write a JSON object. `features` names the other records of samples.py."""
 
     features: frozenset
-    ordered: bool = (
-        False  # a shard gets its records in order, even those of different keys
-    )
+    ordered: bool = False  # a shard gets its records in order, even those of different keys
     aggregates: bool = False  # in the KPL's format, unless the distribution is kafka
 
 
@@ -35,9 +33,7 @@ WRITERS = {
     "kinesis-single": Writer(KEYED, ordered=True),
     "kinesis": Writer(KEYED),
     "kpl": Writer(KEYED, aggregates=True),
-    "query": Writer(
-        words("key null_value no_timestamp")
-    ),  # may combine a key's changes
+    "query": Writer(words("key null_value no_timestamp")),  # may combine a key's changes
     "transform": Writer(WHOLE),
     "console": Writer(WHOLE, ordered=True),
     "kafka-small": Writer(KAFKA, ordered=True),  # is stored in the native format
@@ -100,9 +96,7 @@ STATES = {
     "plain": State("write write", "keys kafka auto"),
     "zstd": State("compress write write", "keys"),
     "split": State("write split write"),
-    "merged": State(
-        "write merge write", "keys"
-    ),  # the other distributions do not allow it
+    "merged": State("write merge write", "keys"),  # the other distributions do not allow it
     "rescaled": State("write rescale write"),
     "grown": State("write add_partitions write", "kafka"),
     "revived": State("write merge write_to_idle_partition write", "keys"),

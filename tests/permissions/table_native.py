@@ -45,20 +45,14 @@ def put(t, name=None):
 
 def subscribe(t, consumer_of=None):
     consumer = (consumer_of or t).consumer["id"]
-    return t.shard() | {
-        "consumer_id": consumer,
-        "credit": 1 << 20,
-        "subscriber": "ab" * 16,
-    }
+    return t.shard() | {"consumer_id": consumer, "credit": 1 << 20, "subscriber": "ab" * 16}
 
 
 def position(t, kind):
     fields = {"kind": kind, "shared": True, "time_ms": 1}
     if "SEQUENCE" in kind:
         request = {"StreamName": t.stream, "Limit": 1}
-        shard = t.call("kinesis", "DescribeStream", **request)["StreamDescription"][
-            "Shards"
-        ][0]
+        shard = t.call("kinesis", "DescribeStream", **request)["StreamDescription"]["Shards"][0]
         fields["sequence"] = shard["SequenceNumberRange"]["StartingSequenceNumber"]
     return t.shard() | fields
 
@@ -102,9 +96,7 @@ def resource_entries(kind, needs):
     """Returns the entries for tags and policies of streams or of consumers."""
 
     def of(t, **fields):
-        return member(t, **fields) | (
-            {"consumer": t.consumer["name"]} if kind != "stream" else {}
-        )
+        return member(t, **fields) | ({"consumer": t.consumer["name"]} if kind != "stream" else {})
 
     def set_policy(t):
         return of(t, policy=t.document("kinesis:DescribeStreamConsumer", t.arn(kind)))
@@ -114,12 +106,7 @@ def resource_entries(kind, needs):
     return [
         native(f"{change}-tag", add, lambda t: of(t, tags=tag(t))),
         native(f"{change}-untag", remove, lambda t: of(t, untag=["changed"])),
-        native(
-            f"{change}-policy",
-            f"kinesis:PutResourcePolicy {kind}",
-            set_policy,
-            "policy",
-        ),
+        native(f"{change}-policy", f"kinesis:PutResourcePolicy {kind}", set_policy, "policy"),
         native(
             f"{change}-drop",
             f"kinesis:DeleteResourcePolicy {kind}",
@@ -140,11 +127,7 @@ def node_change(kind, before=(), remove=True):
 
     def request(t, step):
         if t is t.world.victim:
-            return {
-                "kind": step,
-                "node": 4 if step == "ADD" else 1,
-                "address": "127.0.0.1:9",
-            }
+            return {"kind": step, "node": 4 if step == "ADD" else 1, "address": "127.0.0.1:9"}
         return {"kind": step, "node": SCRATCH_NODE, "address": "127.0.0.1:9"}
 
     def run(t, steps):
@@ -167,18 +150,10 @@ def restore(t):
     items = [wire.decode("BackupItem", bytes.fromhex(item)) for item in page["items"]]
     (own,) = (item["key"] for item in items if item.get("key", {}).get("own"))
     objects = [item["object"] for item in items if "object" in item]
-    (policy,) = (
-        one for one in objects if (one["type"], one["name"]) == ("POLICY", name)
-    )
+    (policy,) = (one for one in objects if (one["type"], one["name"]) == ("POLICY", name))
     root = wire.box_open(snapshot.BACKUP_KEY, "backup", bytes.fromhex(page["root"]))
-    box = wire.box_close(
-        bytes.fromhex(t.native("key_list")["import_key"]), "restore", root
-    )
-    return {
-        "item": {"object": policy | {"name": t.new}},
-        "root": box.hex(),
-        "own": own["state"],
-    }
+    box = wire.box_close(bytes.fromhex(t.native("key_list")["import_key"]), "restore", root)
+    return {"item": {"object": policy | {"name": t.new}}, "root": box.hex(), "own": own["state"]}
 
 
 def reshard(kind, action, **fields):
@@ -217,28 +192,10 @@ def forward(t):
     return {"kind": 12, "message": message.hex(), "caller": caller}
 
 
-METRIC = {
-    "name": {"name_space": "victim", "metric": "m"},
-    "to_ms": 60000,
-    "period_s": 60,
-}
-POSITIONS = [
-    "TRIM_HORIZON",
-    "LATEST",
-    "AT_SEQUENCE",
-    "AFTER_SEQUENCE",
-    "AT_TIME",
-    "AT_OFFSET",
-]
+METRIC = {"name": {"name_space": "victim", "metric": "m"}, "to_ms": 60000, "period_s": 60}
+POSITIONS = ["TRIM_HORIZON", "LATEST", "AT_SEQUENCE", "AFTER_SEQUENCE", "AT_TIME", "AT_OFFSET"]
 POSITIONS += ["AT_TIMESTAMP"]
-REPLICA_ORDERS = [
-    "ADD_SPARE",
-    "ASSIGN_STANDBY",
-    "ASSIGN_VOTER",
-    "REMOVE",
-    "TRANSFER",
-    "CAMPAIGN",
-]
+REPLICA_ORDERS = ["ADD_SPARE", "ASSIGN_STANDBY", "ASSIGN_VOTER", "REMOVE", "TRANSFER", "CAMPAIGN"]
 REPLICA_ORDERS += ["DENY_VOTER", "CONTINUE_ALONE"]
 
 SHARDS = [
@@ -253,33 +210,15 @@ SHARDS = [
         "lambda:UpdateFunctionCode|CreateFunction function",
         lambda t: put(t, f">function:{t.function}"),
     ),
-    native(
-        "fetch",
-        "kinesis:GetRecords stream",
-        lambda t: t.shard() | {"mode": "FRESH"},
-        "record",
-    ),
-    native(
-        "fetch compacted",
-        "kinesis:GetRecords compacted_stream",
-        lambda t: t.compacted_copy(),
-    ),
-    native(
-        "put compacted",
-        "",
-        lambda t: put(t, t.compacted_copy()["stream"]),
-        closed=DENIED,
-    ),
+    native("fetch", "kinesis:GetRecords stream", lambda t: t.shard() | {"mode": "FRESH"}, "record"),
+    native("fetch compacted", "kinesis:GetRecords compacted_stream", lambda t: t.compacted_copy()),
+    native("put compacted", "", lambda t: put(t, t.compacted_copy()["stream"]), closed=DENIED),
     native(
         "compaction",
         "kinesis:GetShardIterator|GetRecords compacted_stream",
         lambda t: t.compacted_copy(),
     ),
-    native(
-        "compaction_trim",
-        "sluice:TrimStream compacted_stream",
-        lambda t: t.compacted_copy(),
-    ),
+    native("compaction_trim", "sluice:TrimStream compacted_stream", lambda t: t.compacted_copy()),
     *(
         native(
             f"{operation} claim",
@@ -315,9 +254,7 @@ SHARDS = [
         "fence",
         f"{PUT} output_stream;{USE}",
         lambda t: t.fence(t.epoch + 1),
-        mixed=lambda names, ids: (
-            names.fence(2) | {"application_id": ids.group()["stream_id"]}
-        ),
+        mixed=lambda names, ids: names.fence(2) | {"application_id": ids.group()["stream_id"]},
     ),
     native("items read", USE_OR_INSPECT, read_items, "item, checkpoint"),
     native("items inspect", INSPECT, read_items, "item, checkpoint"),
@@ -353,12 +290,7 @@ SHARDS = [
         lambda t: t.shard() | {"to_end": True},
         fresh="stream",
     ),
-    native(
-        "direct_trim",
-        "",
-        lambda t: t.shard(f">{t.delivery}") | {"offset": 1},
-        closed=DENIED,
-    ),
+    native("direct_trim", "", lambda t: t.shard(f">{t.delivery}") | {"offset": 1}, closed=DENIED),
 ]
 
 STREAMS = [
@@ -370,9 +302,7 @@ STREAMS = [
     native(
         "stream_create migration",
         "kinesis:CreateStream new_stream;sluice:MigrateStream new_stream",
-        lambda t: stream(
-            t, name=t.new, shards=1, by_partition=True, migration="source"
-        ),
+        lambda t: stream(t, name=t.new, shards=1, by_partition=True, migration="source"),
     ),
     native(
         "put migration",
@@ -383,9 +313,7 @@ STREAMS = [
     native(
         "stream_reshard.PARTITIONS migration",
         f"kinesis:UpdateShardCount migrating_stream;{MIGRATE}",
-        lambda t: stream(
-            t, name=t.migrating_stream, kind="PARTITIONS", target=2, migration=True
-        ),
+        lambda t: stream(t, name=t.migrating_stream, kind="PARTITIONS", target=2, migration=True),
         fresh="migrating_stream",
     ),
     native(
@@ -420,9 +348,7 @@ STREAMS = [
         "kinesis:IncreaseStreamRetentionPeriod stream;kinesis:DecreaseStreamRetentionPeriod",
         {"topic": {"retention_ms": 24 * 3600000}},
     ),
-    update(
-        "retention-size", "sluice:TrimStream", {"topic": {"retention_bytes": 1 << 40}}
-    ),
+    update("retention-size", "sluice:TrimStream", {"topic": {"retention_bytes": 1 << 40}}),
     update("cleanup", "sluice:TrimStream", {"topic": {"cleanup": "COMPACT_DELETE"}}),
     update(
         "topic-settings",
@@ -438,10 +364,7 @@ STREAMS = [
             fresh="stream",  # a short lag would compact the records that other entries read
         )
         for name, topic in [
-            (
-                "compaction-set",
-                {"configs": [{"key": "min.compaction.lag.ms", "value": "1000"}]},
-            ),
+            ("compaction-set", {"configs": [{"key": "min.compaction.lag.ms", "value": "1000"}]}),
             ("compaction-unset", {"unset": ["max.compaction.lag.ms"]}),
             ("compaction-replace", {"replace": True}),
         ]
@@ -449,11 +372,7 @@ STREAMS = [
     update("limits", "sluice:UpdateStreamLimits", {"limits": "OFF"}),
     update("record-size", "kinesis:UpdateMaxRecordSize", {"record_max": 2 << 20}),
     update("mode", "kinesis:UpdateStreamMode", {"mode": "ON_DEMAND"}, fresh="stream"),
-    update(
-        "kafka-splits",
-        "kinesis:UpdateStreamMode",
-        {"kafka_splits": "KAFKA_SPLITS_ON_REQUEST"},
-    ),
+    update("kafka-splits", "kinesis:UpdateStreamMode", {"kafka_splits": "KAFKA_SPLITS_ON_REQUEST"}),
     update("max-shards", "kinesis:UpdateStreamMode", {"set_max_shards": True}),
     update("reset-peak", "kinesis:UpdateStreamMode", {"reset_peak": True}),
     update("metrics-on", "kinesis:EnableEnhancedMonitoring", {"metrics_on": 1}),
@@ -478,17 +397,12 @@ STREAMS = [
         fresh="stream",
     ),
     update(
-        "formats",
-        "sluice:UpdateStreamFormats",
-        {"formats": {"debezium": True}},
-        fresh="stream",
+        "formats", "sluice:UpdateStreamFormats", {"formats": {"debezium": True}}, fresh="stream"
     ),
     update(
         "registry",
         "sluice:UseConnection registry_connection;sluice:UpdateStreamFormats",
-        lambda t: {
-            "formats": {"values": "REGISTRY", "connection": t.registry_connection}
-        },
+        lambda t: {"formats": {"values": "REGISTRY", "connection": t.registry_connection}},
         fresh="stream",
     ),
     update(
@@ -526,33 +440,19 @@ STREAMS = [
         lambda t: stream(t, columns=True),
         "columns",
     ),
-    native(
-        "stream_describe application",
-        INSPECT,
-        lambda t: stream(t, name=f"@{t.application}"),
-    ),
+    native("stream_describe application", INSPECT, lambda t: stream(t, name=f"@{t.application}")),
     native("stream_load", DESCRIBE, stream),
     native("topic_config", DESCRIBE, stream),
-    native(
-        "topic_config create",
-        "kinesis:CreateStream stream",
-        lambda t: stream(t, create=True),
-    ),
+    native("topic_config create", "kinesis:CreateStream stream", lambda t: stream(t, create=True)),
     reshard("SPLIT", "SplitShard", shard=0),
     reshard("MERGE", "MergeShards", shard=0, adjacent=1),
     reshard("COUNT", "UpdateShardCount", target=1),
     reshard("PARTITIONS", "UpdateShardCount", target=3),
     native(
-        "stream_reshard.KAFKA_READ",
-        "",
-        lambda t: stream(t, kind="KAFKA_READ"),
-        closed="INVALID",
+        "stream_reshard.KAFKA_READ", "", lambda t: stream(t, kind="KAFKA_READ"), closed="INVALID"
     ),
     native(
-        "stream_reshard.KAFKA_WRITE",
-        "",
-        lambda t: stream(t, kind="KAFKA_WRITE"),
-        closed="INVALID",
+        "stream_reshard.KAFKA_WRITE", "", lambda t: stream(t, kind="KAFKA_WRITE"), closed="INVALID"
     ),
     native(
         "consumer_register",
@@ -564,9 +464,7 @@ STREAMS = [
         "kinesis:DeregisterStreamConsumer consumer",
         lambda t: member(t, name=t.consumer["name"]),
         fresh="consumer",
-        mixed=lambda names, ids: member(
-            names, name=names.consumer["name"], id=ids.consumer["id"]
-        ),
+        mixed=lambda names, ids: member(names, name=names.consumer["name"], id=ids.consumer["id"]),
     ),
     native("consumer_list", "kinesis:ListStreamConsumers stream", member),
     native(
@@ -582,23 +480,15 @@ STREAMS = [
             "ListTagsForStream|ListTagsForResource",
         ],
     ),
-    *resource_entries(
-        "consumer", ["TagResource", "UntagResource", "ListTagsForResource"]
-    ),
+    *resource_entries("consumer", ["TagResource", "UntagResource", "ListTagsForResource"]),
     native("usage", "sluice:GetUsage stream", stream),
-    native(
-        "usage jobs",
-        "sluice:GetUsage *",
-        lambda t: {"account": t.account, "jobs": True},
-    ),
+    native("usage jobs", "sluice:GetUsage *", lambda t: {"account": t.account, "jobs": True}),
     native("usage all", "sluice:GetUsage *", lambda t: {"account": t.account}),
 ]
 
 CLUSTER = [
     native("hello", "", lambda t: {}, own_account=True),
-    native(
-        "hello as-node", "", lambda t: {"role": "PEER", "node_id": 4}, closed="REFUSED"
-    ),
+    native("hello as-node", "", lambda t: {"role": "PEER", "node_id": 4}, closed="REFUSED"),
     native(
         "hello as-relayed-node",
         "",
@@ -608,42 +498,32 @@ CLUSTER = [
     native("hello as-front", "", lambda t: {"front": True}, closed=DENIED),
     native("ping", "", lambda t: {}, own_account=True),
     native("activity", "", lambda t: {}, own_account=True),
-    native(
-        "account", "kinesis:DescribeAccountSettings *", lambda t: {"account": t.account}
-    ),
+    native("account", "kinesis:DescribeAccountSettings *", lambda t: {"account": t.account}),
     native(
         "account change",
         "kinesis:UpdateAccountSettings *",
         lambda t: {"account": t.account, "commitment": 1 if t is t.world.victim else 2},
         shared=True,
     ),
-    native(
-        "metrics list", "cloudwatch:ListMetrics *", lambda t: {"account": t.account}
-    ),
+    native("metrics list", "cloudwatch:ListMetrics *", lambda t: {"account": t.account}),
     native(
         "metrics data",
         "cloudwatch:GetMetricData|GetMetricStatistics *",
         lambda t: {"account": t.account, "queries": [METRIC]},
     ),
     native("cluster_status", "sluice:GetClusterStatus *", lambda t: {}),
-    native(
-        "diagnostics", "sluice:GetClusterStatus *;sluice:GetMetrics *", lambda t: {}
-    ),
+    native("diagnostics", "sluice:GetClusterStatus *;sluice:GetMetrics *", lambda t: {}),
     native("cluster_check", "sluice:GetClusterStatus *", lambda t: {}),
     native("cluster_recover", "sluice:RecoverCluster *", lambda t: {"confirm": True}),
     native("cluster_recover preview", "sluice:RecoverCluster *", lambda t: {}),
     native("rebalance", "sluice:Rebalance *", lambda t: {}),
-    native(
-        "rebalance dry-run", "sluice:GetClusterStatus *", lambda t: {"dry_run": True}
-    ),
+    native("rebalance dry-run", "sluice:GetClusterStatus *", lambda t: {"dry_run": True}),
     native("quota_list", "", lambda t: {}, own_account=True),
     native(
         "quota_change",
         "sluice:ChangeQuotas *",
         lambda t: {"scope": "ACCOUNT", "account": t.account, "set": {"shards": 60000}},
-        cleanup=lambda t, _: t.native(
-            "quota_change", scope="ACCOUNT", unset=["shards"]
-        ),
+        cleanup=lambda t, _: t.native("quota_change", scope="ACCOUNT", unset=["shards"]),
         shared=True,
     ),
     native("config_list", "sluice:GetClusterStatus *", lambda t: {}),
@@ -651,9 +531,7 @@ CLUSTER = [
         "config_change",
         "sluice:ChangeSettings *",
         lambda t: {"name": "stream-metrics", "value": "99"},
-        cleanup=lambda t, _: t.native(
-            "config_change", name="stream-metrics", unset=True
-        ),
+        cleanup=lambda t, _: t.native("config_change", name="stream-metrics", unset=True),
         shared=True,
     ),
     native(
@@ -673,11 +551,7 @@ CLUSTER = [
         "tag, policy, user policy, columns, settings, description, address",  # no secrets
     ),
     native("restore", f"sluice:Restore *;{ADMINISTRATOR}", restore),
-    native(
-        "store_describe",
-        "sluice:GetClusterStatus|Backup *",
-        lambda t: {"account": t.account},
-    ),
+    native("store_describe", "sluice:GetClusterStatus|Backup *", lambda t: {"account": t.account}),
     store_change(
         "SET",
         lambda t: {
@@ -711,9 +585,7 @@ CLUSTER = [
     store_change("POINT", control="REFUSED"),  # the store has no passphrase
     store_change("VERIFY", control=NOT_FOUND),  # the store has no backup
     store_change("CANCEL_VERIFY", control=NOT_FOUND),
-    store_change(
-        "KEEP_SERVING", control="REFUSED"
-    ),  # no other cluster has replaced this one
+    store_change("KEEP_SERVING", control="REFUSED"),  # no other cluster has replaced this one
     store_change("HAND_OVER", control="REFUSED"),  # the store has no passphrase
     store_change("CANCEL_HAND_OVER"),
     native(
