@@ -1,7 +1,7 @@
 /* copy_budget.c: see copy_budget.h.
  *
  * Commits are *delayed* if their mean latency is well above the baseline in two intervals. The
- * rate then falls by a fifth, and otherwise it rises, ever faster while no delay appears.
+ * rate then falls by a sixth, and otherwise it rises, ever faster while no delay appears.
  *
  * The baseline is the latency that copies do not cause. It can always fall, but it rises only while
  * the node's copies are *quiet*: there are none, or they have been reduced to a fraction. A delay
@@ -17,13 +17,13 @@ enum {
     BURST_MS = 8,      /* the bucket's size, which makes up for late timers */
     REFILL_US = 100,
 
-    ALLOWANCE_MIN_US = 8000,
+    ALLOWANCE_MIN_US = 9000,
     OUTLIER_US = 100000, /* a sample counts at most this much above twice the limit */
     COUNT_SHIFT = 40,
     SMOOTHING = 8,
     TRAFFIC_SMOOTHING = 32, /* a burst is no peak */
     PEAK_SMOOTHING = 256,
-    HOPELESS_INTERVALS = 20, /* by then, all sources have fallen to a tenth */
+    HOPELESS_INTERVALS = 20, /* by then, all sources have fallen to a sixth */
     CAUTIOUS_INTERVALS = 12,
     BOLD_INTERVALS = 24,
 
@@ -195,7 +195,7 @@ static uint64_t reduce_rate(struct copy_budget *b, const struct interval *in, ui
     uint64_t rate = b->steered != 0 ? min_u64(b->steered, used) : used;
     bool overshot = b->calm_intervals >= BOLD_INTERVALS;
     b->calm_intervals = 0;
-    return max_u64(overshot ? rate / 2 : rate - rate / 5, RATE_MIN);
+    return max_u64(overshot ? rate / 2 : rate - rate / 6, RATE_MIN);
 }
 
 static uint64_t raise_rate(struct copy_budget *b, const struct interval *in)
@@ -209,7 +209,7 @@ static uint64_t raise_rate(struct copy_budget *b, const struct interval *in)
         return rate; /* a rate that is far from used proves nothing */
     }
     if (b->calm_intervals >= BOLD_INTERVALS) {
-        return rate + rate / 4;
+        return rate + rate / 6;
     }
     /* A node that receives more than it sends rises faster, so the sources' rates converge. */
     uint64_t scale = min_u64(max_u64(rate, b->traffic_rate / 2), 2 * rate);

@@ -7,7 +7,8 @@
  *   replica is abandoned if it makes no progress for LAG_STUCK_MS, or causes waits for more than
  *   half of LAG_PERIOD_MS (the others could then take twice the load). For LAG_ABANDON_MS, doubled
  *   on each repetition, nothing waits for it, no log is kept for it, and it catches up by
- *   snapshots. A replica on a node with a slow network is abandoned without any waiting.
+ *   snapshots. A replica is abandoned without any waiting if its node has a slow network, or if
+ *   the setting copy-rate holds the copies back.
  * - A snapshot covers what the replica lacked when it was offered; writes made meanwhile form the
  *   next round. On busy disks the rounds would never shrink, so from the second round on, puts are
  *   limited to three quarters of the bytes sent to the replica, unless they fit in the log. The
@@ -18,6 +19,7 @@
  * shared-memory packet switches", 1998). */
 #include "group_impl.h"
 #include "proto/util/backoff.h"
+#include "raft/links_copies.h"
 #include "raft/links_timing.h"
 
 enum {
@@ -184,7 +186,8 @@ static void charge_wait_time(struct group *g, struct lag_limit max)
             p->held_ms += waited;
             p->stuck_ms += waited;
             if (p->held_ms > LAG_PERIOD_MS / 2 || p->stuck_ms >= LAG_STUCK_MS ||
-                links_node_is(g->gs->links, raft_id_node(p->id), LINK_SLOW)) {
+                links_node_is(g->gs->links, raft_id_node(p->id), LINK_SLOW) ||
+                (links_copies_states(g->gs->links) & LINK_AT_COPY_RATE) != 0) {
                 abandon_replica(g, p);
             }
         }

@@ -18,14 +18,14 @@ void links_note_commit(struct links *l, enum commit_role role, uint64_t since_ns
 void links_expedite_copies(struct links *l, uint32_t node, uint64_t group);
 /* Returns true if any lane of the peer has recently announced queued responses to LINK_SEED. */
 bool links_node_is_seeding(const struct links *l, uint32_t node);
+/* Returns the node's LINK_COPY_STATES. */
+unsigned links_copies_states(const struct links *l);
 
 /* ---- for the links themselves ---- */
 
 int links_copies_init(struct links *l);
 /* Runs with each period of the liveness records. Returns true if the peers need one now. */
 bool links_copies_tick(struct links *l);
-/* Returns the node's LINK_COPY_STATES. */
-unsigned links_copies_states(const struct links *l);
 void links_copies_add_stats(const struct links *l, struct links_stats *out);
 /* Counts a record or chunk from a peer, if it is part of a copy. */
 void links_copies_note_received(struct links *l, const struct link_message *m);

@@ -82,7 +82,8 @@ static const struct {
                          "Many new shards take a while to start. If this persists, run 'sluice "
                          "cluster status' for the reason."},
     [HEALTH_BEHIND] = {"Replicas of $G are behind or do not respond on $N.",
-                       "Wait for them to catch up. If they do not, check the node's log and disk."},
+                       "Wait for them to catch up. If they do not, check the node's log and disk, "
+                       "and that copy-rate is not below the rate of the writes."},
     [HEALTH_UNDER_REPLICATED] = {"There are too few working replicas of $G.",
                                  "Wait for nodes that are catching up, start those that are down, "
                                  "or add nodes. 'sluice cluster status' shows the repair."},

@@ -8,7 +8,7 @@ enum { KIB = 1 << 10, MIB = 1 << 20, MBIT = 125000, AWAY = 2, PUT_EVERY = 8, LIV
 
 static struct {
     unsigned nodes, lanes, lanes_away, old_shards, live_replicas;
-    uint64_t port, old_bytes, copy_rate, seed_rate;
+    uint64_t port, old_bytes, copy_rate, seed_rate, replica_lag;
     bool long_logs; /* replicas then catch up from the leaders' logs, and otherwise by seeding */
 } setup;
 static struct load load;
@@ -20,6 +20,7 @@ static void tune_copies(struct settings *s, unsigned node)
     s->replace_after_s = setup.nodes > 3 ? 3 : 3600;
     s->copy_rate = setup.copy_rate;
     s->seed_rate = setup.seed_rate != 0 ? setup.seed_rate : s->seed_rate;
+    s->replica_lag = setup.replica_lag != 0 ? setup.replica_lag : s->replica_lag;
     snprintf(s->limits, sizeof s->limits, "off");
     if (!setup.long_logs) {
         s->snapshot_bytes = 64 * KIB;
@@ -367,6 +368,27 @@ STORY(copy_rate_limits_catching_up_from_the_logs)
     CHECK(rate > 2 * MIB * 95 / 100 && rate < 2 * MIB * 102 / 100 && all_totals(w).stored == 0);
 }
 
+/* The replica falls further behind, until it reaches the lag at which puts would wait for it. */
+STORY(a_copy_rate_below_the_writes_does_not_delay_them)
+{
+    setup.long_logs = true;
+    setup.copy_rate = MIB;
+    setup.replica_lag = 4ULL * MIB;
+    setup.old_shards = 1;
+    open_streams(w, 3);
+    node_down(w, AWAY, SIM_CRASH_KILL);
+    run_ms(w, 8000);
+    load.bytes = 64 * KIB;
+    run_load(w, &load, 4000);
+    node_up(w, AWAY);
+    for (unsigned i = 0; i < 4; i++) {
+        take_latency(&load);
+        run_load(w, &load, 4000);
+        CHECK(take_latency(&load).p99_ms < 100);
+    }
+    CHECK(all_totals(w).by_copy_rate == 2);
+}
+
 STORY(seed_rate_limits_each_lane_while_it_takes_puts)
 {
     setup.lanes = 2;
@@ -424,6 +446,7 @@ int main(int argc, char **argv)
         cmocka_unit_test(copies_yield_to_puts_that_begin_later),
         cmocka_unit_test(copy_rate_limits_all_lanes_and_wastes_little),
         cmocka_unit_test(copy_rate_limits_catching_up_from_the_logs),
+        cmocka_unit_test(a_copy_rate_below_the_writes_does_not_delay_them),
         cmocka_unit_test(seed_rate_limits_each_lane_while_it_takes_puts),
         cmocka_unit_test(no_limit_delays_seeding_for_a_stopped_shard),
         cmocka_unit_test(no_limit_delays_the_log_of_a_stopped_shard),
