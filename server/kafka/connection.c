@@ -129,7 +129,7 @@ static void free_connection(struct kafka_connection *c)
     f->metrics.connections--;
     c->port->metrics->connections--;
     f->lane->n_connections--;
-    env_timer_close(&c->throttle.timer);
+    kafka_throttle_close(c);
     out_free(&c->iovecs);
     free(c->input);
     free(c);

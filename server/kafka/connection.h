@@ -9,6 +9,7 @@
 #include "proto/util/progress.h"
 #include "server/kafka/call.h"
 #include "server/kafka_listeners.h"
+#include "server/shard/debt_shares.h"
 #include "server/lane/admission.h"
 #include "server/lane/intake.h"
 
@@ -58,6 +59,10 @@ struct kafka_front {
         uint64_t since_ms, keys[KAFKA_WARNINGS_MAX];
         unsigned n;
     } warnings;
+    /* The latest connections that have closed in debt to a shard (throttle.c). */
+    struct kafka_closed_senders {
+        uint64_t v[DEBT_CLOSED_MAX], n, until_ms; /* n counts all, so v is a ring */
+    } closed_senders;
 };
 
 /* A call with the fields that handlers do not see. */
@@ -218,8 +223,9 @@ void kafka_throttle_start(struct kafka_exchange *x);
 void kafka_throttle_finish(struct kafka_call *call);
 /* Returns true if a quota has delayed the connection in the last seconds. */
 bool kafka_throttle_is_recent(const struct kafka_connection *c);
-/* Returns the number by which shards track the debt of the call's connection (Put.kafka_sender). */
-uint64_t kafka_throttle_sender(const struct kafka_call *call);
+/* Sets the fields by which shards track the debts of connections. They are valid in this turn. */
+void kafka_throttle_identify(const struct kafka_call *call, Sluice__Put *put);
+void kafka_throttle_close(struct kafka_connection *c);
 /* Pauses the call's connection after a batch of `bytes` that left it with this debt (PutReply).
  * Returns true if the connection has been slowed down for long enough to warn of it. */
 bool kafka_throttle_pause(struct kafka_call *call, uint64_t debt_ms, uint64_t bytes,

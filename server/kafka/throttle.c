@@ -37,9 +37,30 @@ static bool extend_pauses(struct kafka_pauses *p, uint64_t now, uint64_t until_m
     return p->until_ms - p->since_ms >= LASTING_MS;
 }
 
-uint64_t kafka_throttle_sender(const struct kafka_call *call)
+static uint64_t get_sender(const struct kafka_connection *c)
 {
-    return (uint64_t)call->lane->node->identity.node_id << 40 ^ call->connection->id;
+    return (uint64_t)c->front->lane->node->identity.node_id << 40 ^ c->id;
+}
+
+void kafka_throttle_identify(const struct kafka_call *call, Sluice__Put *put)
+{
+    struct kafka_closed_senders *closed = &call->connection->front->closed_senders;
+    closed->n = env_now_ms(call->lane->env) < closed->until_ms ? closed->n : 0;
+    put->kafka_sender = get_sender(call->connection);
+    put->kafka_closed = closed->v;
+    put->n_kafka_closed = min_u64(closed->n, DEBT_CLOSED_MAX);
+}
+
+/* The debt outlasts the connection, so the lane's next puts report its end to their shards. */
+void kafka_throttle_close(struct kafka_connection *c)
+{
+    struct kafka_closed_senders *closed = &c->front->closed_senders;
+    const uint64_t now = env_now_ms(c->front->lane->env);
+    if (is_recent(c->throttle.for_shards.until_ms, now)) {
+        closed->v[closed->n++ % DEBT_CLOSED_MAX] = get_sender(c);
+        closed->until_ms = now + SHARD_PAUSE_MAX_MS;
+    }
+    env_timer_close(&c->throttle.timer);
 }
 
 bool kafka_throttle_pause(struct kafka_call *call, uint64_t debt_ms, uint64_t bytes,

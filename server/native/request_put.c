@@ -22,6 +22,9 @@ void request_put(struct request *r, const struct frame *f)
     r->u.put.migration = m->migration;
     r->u.put.kafka_bytes = m->kafka_bytes;
     r->u.put.kafka_sender = m->kafka_sender;
+    for (size_t i = 0; i < DEBT_CLOSED_MAX; i++) {
+        r->u.put.kafka_closed[i] = i < m->n_kafka_closed ? m->kafka_closed[i] : 0;
+    }
     r->u.put.largest_record = m->largest_record;
     r->u.put.kib = m->kib;
     r->u.put.put_units = m->put_units;

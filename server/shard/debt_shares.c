@@ -55,6 +55,16 @@ void debt_shares_add(struct debt_shares *d, uint64_t sender, double bytes)
     }
 }
 
+void debt_shares_pool(struct debt_shares *d, uint64_t sender)
+{
+    struct debt_share *share = find_share(d, sender);
+    if (share != NULL) {
+        const double bytes = share->bytes;
+        *share = d->v[--d->n];
+        debt_shares_add(d, 0, bytes);
+    }
+}
+
 void debt_shares_scale(struct debt_shares *d, double factor)
 {
     for (size_t i = 0; i < d->n; i++) {

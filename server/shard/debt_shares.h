@@ -11,7 +11,7 @@
 #include <stddef.h>
 #include <stdint.h>
 
-enum { DEBT_SHARES_MAX = 1024 };
+enum { DEBT_SHARES_MAX = 1024, DEBT_CLOSED_MAX = 8 /* of Put.kafka_closed */ };
 
 struct debt_share {
     uint64_t sender;
@@ -28,6 +28,9 @@ struct debt_shares {
 void debt_shares_repay(struct debt_shares *d, double debt);
 /* Adds to a sender's share. It ignores a new sender if there are DEBT_SHARES_MAX already. */
 void debt_shares_add(struct debt_shares *d, uint64_t sender, double bytes);
+/* Moves the share of a sender that has disconnected to sender 0, so that all such debt together
+ * takes only one part of the repayment. */
+void debt_shares_pool(struct debt_shares *d, uint64_t sender);
 /* Multiplies all shares by a factor below 1, when the rest of the debt is forgiven. */
 void debt_shares_scale(struct debt_shares *d, double factor);
 /* Returns the bytes that must be repaid in all until the sender owes nothing. Returns INFINITY for

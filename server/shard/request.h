@@ -16,6 +16,7 @@
 #include "proto/list.h"
 #include "raft/group.h"
 #include "server/access/front_actions.h"
+#include "server/shard/debt_shares.h"
 #include "server/shard/dedupe.h"
 #include "server/shard/shard_batches.h"
 #include "server/shard/shard_items.h"
@@ -44,7 +45,7 @@ struct put {
     STAILQ_HEAD(, request) followers; /* duplicates that wait for this one, oldest first; linked by queue_next */
     bool pipelined, migration;    /* proto/sluice.proto */
     uint32_t kafka_bytes, largest_record, kib, put_units; /* proto/sluice.proto */
-    uint64_t kafka_sender;        /* proto/sluice.proto */
+    uint64_t kafka_sender, kafka_closed[DEBT_CLOSED_MAX]; /* proto/sluice.proto; unused ones are 0 */
     bool invited;                 /* the reply may name another lane (server/lane/admission.h) */
     bool slowed;                  /* it waited for a replica, which counts once */
     uint64_t first_offset, time_ms;

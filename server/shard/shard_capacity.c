@@ -141,16 +141,19 @@ uint32_t shard_capacity_debt_ms(struct shard *s, const struct put *put)
     return bytes > 0 ? (uint32_t)fmin(bytes * 1000 / (double)c->bytes.rate, DEBT_MAX_MS) : 0;
 }
 
-static void charge_kafka_bytes(struct shard_capacity *c, uint64_t sender, uint64_t bytes,
+static void charge_kafka_bytes(struct shard_capacity *c, const struct put *put, uint64_t bytes,
                                uint64_t now_ms)
 {
     const double before = settle_debt(c, now_ms);
+    for (size_t i = 0; i < DEBT_CLOSED_MAX && put->kafka_closed[i] != 0; i++) {
+        debt_shares_pool(&c->shares, put->kafka_closed[i]);
+    }
     quota_take(&c->bytes, bytes, now_ms);
     const double debt = quota_debt(&c->bytes, now_ms);
     const double limit = (double)c->bytes.rate * DEBT_MAX_MS / 1000;
     if (debt > 0) {
         c->overdrawn = true;
-        debt_shares_add(&c->shares, sender, debt - before);
+        debt_shares_add(&c->shares, put->kafka_sender, debt - before);
     }
     if (debt > limit) {
         quota_refund(&c->bytes, (uint64_t)(debt - limit));
@@ -163,7 +166,7 @@ void shard_capacity_charge_put(struct shard *s, const struct put *put)
     struct shard_capacity *c = &s->capacity;
     uint64_t now_ms = env_now_ms(s->lane->env), bytes = batch_header_weight(&put->header);
     if (put->kafka_bytes != 0) {
-        charge_kafka_bytes(c, put->kafka_sender, bytes, now_ms);
+        charge_kafka_bytes(c, put, bytes, now_ms);
         return;
     }
     c->overdrawn = c->overdrawn && bucket_wait_ms(&c->bytes, bytes, now_ms) > 0;

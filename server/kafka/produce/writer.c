@@ -308,7 +308,7 @@ static void send_put(const struct write_conversion *c)
     put.stream_id = (ProtobufCBinaryData){sizeof write->stream_id, write->stream_id};
     put.shard = c->target.identity.shard;
     put.kafka_bytes = c->stored.kafka_bytes;
-    put.kafka_sender = kafka_throttle_sender(write->call);
+    kafka_throttle_identify(write->call, &put);
     put.largest_record = c->stored.largest_record;
     put.kib = c->stored.kib;
     put.put_units = c->stored.put_units;

@@ -363,6 +363,20 @@ STORY(forgiven_debt_does_not_raise_the_share_of_others)
     CHECK(is_near(writers[CROWD].stored, 30L * RATE / (CROWD + OTHERS)));
 }
 
+/* Each of them sends one large batch and disconnects, so no pause slows them down. */
+STORY(short_lived_producers_count_as_one)
+{
+    struct test_writer light = {
+        .kafka = open_limited(w, 1), .batch = 20, .window = 1, .gap_ms = 200, .producer = 1};
+    for (unsigned i = 0; i < 60; i++) {
+        struct kafka_client *c = kafka_dial(w, 0);
+        throttle_time_ms(c, large_records(0, 900));
+        kafka_hang_up(c);
+        run_writers(w, &light, 1, 600);
+        CHECK(light.stored >= 40 && light.longest_ms < 50);
+    }
+}
+
 STORY(many_light_producers_share_the_limit)
 {
     struct test_writer writers[200];
@@ -502,6 +516,7 @@ int main(void)
         cmocka_unit_test(a_crowd_without_idempotence_leaves_others_their_share),
         cmocka_unit_test(an_idempotent_crowd_leaves_others_their_share),
         cmocka_unit_test(forgiven_debt_does_not_raise_the_share_of_others),
+        cmocka_unit_test(short_lived_producers_count_as_one),
         cmocka_unit_test(many_light_producers_share_the_limit),
         cmocka_unit_test(k11_a_long_queue_refuses_no_batch),
         cmocka_unit_test(large_kafka_batches_and_small_native_ones_get_half_each),
