@@ -14,6 +14,7 @@ import os
 import signal
 import time
 from collections import defaultdict
+from contextlib import AbstractContextManager
 from functools import partial
 from pathlib import Path
 from statistics import median
@@ -33,7 +34,7 @@ def format_samples(samples: list[float]) -> str:
     )
 
 
-class Clusters:
+class Clusters(AbstractContextManager["Clusters"]):
     """The clusters that tests/bench/capacity has started. They are killed at the end."""
 
     def __init__(self, work: Path, data: Path, builds: dict[str, Path], seconds: int) -> None:
@@ -44,9 +45,6 @@ class Clusters:
             for version in builds
             if (path := work / f"{version}-{lanes}.env").exists()
         }
-
-    def __enter__(self) -> "Clusters":
-        return self
 
     def __exit__(self, *_: object) -> None:
         for cluster in self.all.values():
