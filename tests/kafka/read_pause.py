@@ -62,13 +62,17 @@ class Background(threading.Thread):
 class Load(Background):
     rounds = refused = 0
 
+    def __init__(self, stream, hot=0):
+        self.keys = [*range(KEYS), *[0] * hot]
+        super().__init__(stream)
+
     def run(self):
         endpoint = os.environ["AWS_ENDPOINT_URL_KINESIS"]
         kinesis = boto3.session.Session().client("kinesis", endpoint_url=endpoint)
         began = time.monotonic()
         while not self.stopping:
             time.sleep(max(0, began + self.rounds / 2 - time.monotonic()))
-            records = [{"PartitionKey": str(k), "Data": str(self.rounds)} for k in range(KEYS)]
+            records = [{"PartitionKey": str(k), "Data": str(self.rounds)} for k in self.keys]
             reply = kinesis.put_records(StreamName=self.stream, Records=records)
             self.refused += reply["FailedRecordCount"]
             self.rounds += 1
@@ -104,7 +108,7 @@ def await_advice(stream, cause):
     for command in "explain", "describe":
         text = sluice("stream", command, stream)
         found = re.search(rf"paused until \S.* because of {cause}\b", text)
-        check(f"{stream}: {command}", found and "or more shards, " in text, text)
+        check(f"{stream}: {command}", found and " more shards, " in text, text)
     check(f"{stream}: the metric", count_held_back(stream) > 0)
     equal(f"{stream}: nothing has been split", describe(stream)["shards"], 4)
     return shlex.split(re.search("run '(.*?)'", warning)[1])
@@ -153,6 +157,25 @@ def automatic_splits():
     reader.stop()
 
 
+def hot_key():
+    reader, load = start_reading("hot", "--max-shards", "64"), Load("hot", hot=25)
+
+    def find_advice():
+        text = sluice("stream", "explain", "hot")
+        return re.search(r"raise --max-shards to (\d+), and run 'sluice (.*?)'", text)
+
+    def get_limit():
+        return json.loads(sluice("-o", "json", "stream", "explain", "hot"))["limit_percent"]
+
+    advice, limit = wait_for("hot: the advice", 60, find_advice), get_limit()
+    sluice("stream", "update", "hot", "--max-shards", advice[1])
+    sluice(*advice[2].split())
+    await_growth("hot", "the advice adds shards", int(advice[2].split()[-1]))
+    equal("hot: the key keeps its limit", (get_limit(), load.refused), (limit, 0))
+    load.stop()
+    reader.stop()
+
+
 def keyed_writes():
     sluice("stream", "create", "keyed", "--mode", "on-demand")
     producer = confluent_kafka.Producer(KAFKA)
@@ -167,8 +190,8 @@ def keyed_writes():
     load.stop()
 
 
-with ThreadPoolExecutor() as pool:
-    cases = readers_leave, warm_throughput, automatic_splits, keyed_writes
+with ThreadPoolExecutor(5) as pool:
+    cases = readers_leave, warm_throughput, automatic_splits, hot_key, keyed_writes
     for result in [pool.submit(case) for case in cases]:
         result.result()
 finish("on-demand streams under Kafka's clients")

@@ -363,13 +363,14 @@ static void print_pause(const Sluice__StreamLoadReply *r)
 
 static void print_raised_limits(const Sluice__StreamLoadReply *r)
 {
-    const char *users = r->pause != NULL && r->pause->reads ? "clients" : "producers";
+    const char *cause =
+        r->pause != NULL && r->pause->reads ? "Because of Kafka reads" : "For Kafka producers";
     if (r->limit_percent > 100 && r->max_shards == 0) {
-        printf("For Kafka %s, its shards now have practically no limits, because it has no "
+        printf("%s, its shards now have practically no limits, because it has no "
                "maximum.\n",
-               users);
+               cause);
     } else if (r->limit_percent > 100) {
-        printf("For Kafka %s, each shard now has %.4g times the usual limits.\n", users,
+        printf("%s, each shard now has %.4g times the usual limits.\n", cause,
                r->limit_percent / 100.0);
     }
 }

@@ -249,7 +249,7 @@ void stream_topic_print(const Sluice__StreamInfo *s)
                        stream_topic_pause_cause(s->scaling_pause));
     }
     if (s->scaling_pause != NULL) {
-        cli_print_line("            for more shards, %s", s->scaling_pause->remedy);
+        cli_print_line("            if its readers need more shards, %s", s->scaling_pause->remedy);
     }
     const char *label = "settings";
     for (size_t i = 0; i < t->n_configs; i++) {
@@ -312,7 +312,14 @@ json_t *stream_topic_pause_json(const Sluice__ScalingPause *p)
 
 void stream_topic_warn_moved_keys(const Sluice__StreamUpdate *m, const Sluice__StreamInfo *s)
 {
-    if (m->warm_mibps > 0 && s != NULL && s->scaling_pause != NULL && s->scaling_pause->reads) {
+    if (s == NULL || s->scaling_pause == NULL || !s->scaling_pause->reads) {
+        return;
+    }
+    if (m->max_shards != 0 && m->max_shards < s->shard_count) {
+        fputs("warning: Kafka clients read this stream. Its merges will move keys to other "
+              "partitions\n",
+              stderr);
+    } else if (m->warm_mibps > 0) {
         fputs(
             "warning: Kafka clients read this stream. Each shard that the warm throughput adds is "
             "a new partition, so keys will move, as in Kafka\n",

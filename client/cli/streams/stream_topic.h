@@ -43,7 +43,7 @@ void stream_topic_add_json(json_t *to, const Sluice__StreamInfo *s);
 /* These two take the pause of a stream's scaling, or NULL. */
 const char *stream_topic_pause_cause(const Sluice__ScalingPause *p);
 json_t *stream_topic_pause_json(const Sluice__ScalingPause *p);
-/* Warns if an update, which has resulted in `s`, can add partitions under Kafka's readers. */
+/* Warns if an update, which has resulted in `s`, can move keys under Kafka's readers. */
 void stream_topic_warn_moved_keys(const Sluice__StreamUpdate *m, const Sluice__StreamInfo *s);
 
 #endif

@@ -254,8 +254,9 @@ static void warn_if_paused(struct controller *c, const struct scaling_input *in)
     char until[CALENDAR_TEXT_MAX];
     x->next_pause_warning_ms = controller_now(c) + STREAM_EVENT_REPEAT_MS;
     log_warn(c->o.log, "an on-demand stream is above its usual limits, and does not grow",
-             "stream=%s account=%s shards=%u cause=\"%s\" until=%s remedy=\"%s\"", in->stream->name,
-             in->stream->account, in->n, pause.message.cause,
+             "stream=%s account=%s shards=%u cause=\"%s\" until=%s "
+             "remedy=\"in that account, %s\"",
+             in->stream->name, in->stream->account, in->n, pause.message.cause,
              calendar_format_iso(until, (int64_t)(pause.message.until_ms / 1000)),
              pause.message.remedy);
 }

@@ -14,37 +14,50 @@ bool scaling_pause_holds_back(const struct scaling_shard *x)
     return x->overload_permille != 0 && !scaling_held_by_key(x);
 }
 
-/* Returns the shards that the load calls for, within the maximum, or 0 if the load is unknown. */
-static uint64_t count_advised_shards(const struct scaling_input *load, uint64_t max)
+/* Returns true if a single key needs more than the nominal limits. */
+static bool has_hot_key(const struct scaling_input *load)
 {
-    return load != NULL ? min_u64(2 * max_u64(scaling_current_demand(load), load->n), max) : 0;
+    bool found = false;
+    for (unsigned i = 0; load != NULL && i < load->n; i++) {
+        const struct scaling_shard *x = &load->shards[i];
+        found |= (uint64_t)x->key_permille * x->load_permille / 1000 > SCALING_LIMIT_PERMILLE;
+    }
+    return found;
 }
 
+static void write_count(struct strbuf *text, uint64_t n)
+{
+    if (n == 0) {
+        strbuf_putc(text, 'N'); /* the load is unknown */
+    } else {
+        strbuf_printf(text, "%" PRIu64, min_u64(n, STREAM_SHARDS_MAX));
+    }
+}
+
+/* The open shards share the maximum, so a hot key keeps its limit only if that grows with them. */
 static void write_remedy(struct scaling_pause *p, const struct map_stream *s,
                          const struct scaling_input *load)
 {
     struct strbuf text = strbuf_fixed(p->remedy, sizeof p->remedy);
-    uint32_t max = map_scaling_limits(s->scaling).max_shards;
-    if (max != 0 && s->n_open >= max) {
-        strbuf_puts(&text, "raise --max-shards, and ");
-        max = 0;
+    uint64_t max = map_scaling_limits(s->scaling).max_shards;
+    uint64_t shards = load != NULL ? 2 * max_u64(scaling_current_demand(load), load->n) : 0;
+    bool hot = has_hot_key(load);
+    if (max != 0 && (s->n_open >= max || hot)) {
+        strbuf_puts(&text, "raise --max-shards to ");
+        write_count(&text, max_u64(shards, max * shards / max_u64(s->n_open, 1)));
+        strbuf_puts(&text, ", and ");
+    } else if (max != 0) {
+        shards = min_u64(shards, max);
     }
-    uint64_t shards = count_advised_shards(load, max != 0 ? max : STREAM_SHARDS_MAX);
     if (p->message.keyed_writes) {
         strbuf_printf(&text, "run 'kafka-topics.sh --alter --topic %s --partitions ", s->name);
+        write_count(&text, shards);
     } else {
         strbuf_printf(&text, "run 'sluice stream update %s --warm ", s->name);
+        /* Rounding down keeps the warm throughput within the maximum. */
+        write_count(&text, load != NULL ? shards * load->limits.bytes_per_s / MIB : 0);
     }
-    /* Rounding down keeps the warm throughput within the maximum. */
-    uint64_t n = p->message.keyed_writes || load == NULL
-                     ? shards
-                     : min_u64(shards * load->limits.bytes_per_s / MIB, STREAM_SHARDS_MAX);
-    if (n == 0) {
-        strbuf_putc(&text, 'N');
-    } else {
-        strbuf_printf(&text, "%" PRIu64, n);
-    }
-    strbuf_puts(&text, p->message.keyed_writes
+    strbuf_puts(&text, p->message.keyed_writes || hot
                            ? "', which moves keys"
                            : "' or set --kafka-splits automatic; both move keys");
 }

@@ -28,8 +28,8 @@ const LINEAGE_LISTED = 200;
 const PEAK_DAYS = 30;
 
 const describePause = (p: NonNullable<StreamLoad["pause"]>): string =>
-  `Automatic scaling is paused until ${time(p.until_ms)} UTC because of ${p.cause}. ` +
-  `For more shards, ${p.remedy}.`;
+  `Automatic scaling is paused until ${time(p.until_ms)} UTC because of ${p.cause}.` +
+  (p.overloaded_shards > 0 ? ` For more shards, ${p.remedy}.` : "");
 
 function describeScaling(s: StreamInfo, load: StreamLoad): string {
   const peaks = load.peaks.filter((p) => p.day + PEAK_DAYS > load.today);
