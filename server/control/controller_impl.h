@@ -64,6 +64,7 @@ struct actual_node {
     bool reports_space;         /* older programs omit the next two fields and replicas' sizes */
     uint64_t disk_reserve;
     struct journal_usage journals;
+    uint64_t steady_capacity, capacity_confirmed_ms; /* see placement_view_follow_capacity() */
     struct catch_up catch_up;
     uint64_t copy_progress_ms;  /* when a replica that joins here last grew */
     uint64_t unfit_since_ms;    /* since when it can take no replicas; 0: it can */

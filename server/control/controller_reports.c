@@ -13,6 +13,7 @@
 #include "server/control/health/node_verdicts.h"
 #include "server/control/placement/node_history.h"
 #include "server/control/placement/placement.h"
+#include "server/control/placement/placement_view.h"
 #include "server/control/reconciler_agenda.h"
 #include "server/control/reconciler_orders.h"
 #include "server/control/recovery/recovery.h"
@@ -656,6 +657,7 @@ int reports_take(struct controller *c, const Sluice__Report *m, bool *want_compl
     n->journals.pool = m->space != NULL ? m->space->pool_bytes : 0;
     n->journals.reclaimable =
         m->space != NULL ? min_u64(m->space->reclaimable_bytes, m->space->journal_bytes) : 0;
+    placement_view_follow_capacity(c, n);
     n->phase = m->phase;
     n->disk_full = m->disk_full;
     n->features = m->features != 0 ? m->features : FEATURE_LEVEL_FIRST;

@@ -58,6 +58,8 @@ struct planner_node {
     uint64_t available;   /* bytes that it can still write, without its reserve */
     uint64_t reclaimable; /* the part of `available` that dead records still occupy */
     uint64_t stored;      /* bytes of its journals without those; 0 if unknown */
+    /* The sum of `available` and `stored` without its jitter, for balance; 0 if unknown. */
+    uint64_t steady_capacity;
 };
 
 enum planner_role { PLANNER_VOTING, PLANNER_JOINING, PLANNER_LEAVING };

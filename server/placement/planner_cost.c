@@ -21,6 +21,12 @@ static double larger(double a, double b)
     return a > b ? a : b;
 }
 
+static double get_capacity(const struct planner_cluster *p, unsigned node)
+{
+    uint64_t steady = p->nodes[node].steady_capacity;
+    return (double)(steady != 0 ? steady : p->totals[node].capacity);
+}
+
 struct planner_scale planner_get_scale(const struct planner_cluster *p)
 {
     double nodes = 0, capacity = 0, bytes = 0, load = 0, count = 0;
@@ -29,7 +35,7 @@ struct planner_scale planner_get_scale(const struct planner_cluster *p)
         const struct planner_total *total = &p->totals[i];
         if (p->nodes[i].member && p->nodes[i].up) {
             nodes++;
-            capacity += (double)total->capacity;
+            capacity += get_capacity(p, i);
             bytes += (double)total->bytes;
             load += (double)total->load;
             count += total->replicas;
@@ -53,7 +59,7 @@ struct planner_level planner_get_level(const struct planner_cluster *p,
 {
     const struct planner_total *total = &p->totals[node];
     bool known = scale->fill_weight > 0 && p->nodes[node].disk_known;
-    double per_byte = known ? 1 / (double)total->capacity : 0;
+    double per_byte = known ? 1 / get_capacity(p, node) : 0;
     return (struct planner_level){.fill = (double)total->bytes * per_byte,
                                   .fill_per_byte = per_byte,
                                   .load = (double)total->load,

@@ -45,6 +45,22 @@ static void describe_disk(const struct controller *c, const struct actual_node *
     out->reclaimable = min_u64(a->journals.reclaimable, out->available);
     out->stored = a->journals.segments - a->journals.reclaimable;
     out->full = a->disk_full;
+    out->steady_capacity = a->steady_capacity;
+}
+
+void placement_view_follow_capacity(const struct controller *c, struct actual_node *a)
+{
+    enum { JITTER_DIVISOR = 50, JITTER_MS = 10000 };
+    struct planner_node n = {0};
+    describe_disk(c, a, &n);
+    uint64_t capacity = a->reports_space ? n.available + n.stored : 0;
+    uint64_t change = max_u64(capacity, a->steady_capacity) - min_u64(capacity, a->steady_capacity);
+    if (a->steady_capacity != 0 && change <= capacity / JITTER_DIVISOR) {
+        a->capacity_confirmed_ms = a->heard_ms;
+    } else if (a->steady_capacity == 0 || a->heard_ms - a->capacity_confirmed_ms >= JITTER_MS) {
+        a->steady_capacity = capacity;
+        a->capacity_confirmed_ms = a->heard_ms;
+    }
 }
 
 /* The links show a crash seconds before the node's reports are overdue. */

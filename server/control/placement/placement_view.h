@@ -11,6 +11,9 @@
 struct planner_cluster *placement_view_build(const struct controller *c,
                                              const struct cluster_map *map);
 void placement_view_free(struct planner_cluster *p);
+/* Updates the node's steady capacity after a report. The free space and the journals are measured
+ * at different moments, and balance must not take their jitter for a reason to move a replica. */
+void placement_view_follow_capacity(const struct controller *c, struct actual_node *a);
 
 /* Returns the nodes and totals, without shards, that the steps of the current pass of the
  * reconciler share, so that each sees the choices of the others. It is valid until the pass
