@@ -52,6 +52,10 @@ app.kubernetes.io/instance: {{ .Release.Name | quote }}
 {{- define "sluice.settings" -}}
 {{- $prefix := index . 0 }}
 {{- range $name, $value := index . 1 }}
+{{- /* YAML reads an unquoted on or off as a boolean, but these settings take only the words. */}}
+{{- if and (kindIs "bool" $value) (has $name (list "console" "functions" "limits" "queries")) }}
+{{- $value = $value | ternary "on" "off" }}
+{{- end }}
 - name: {{ $prefix }}{{ $name | upper | replace "-" "_" }}
   value: {{ include "sluice.text" $value }}
 {{- end }}

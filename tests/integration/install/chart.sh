@@ -125,6 +125,13 @@ release=$(printf 'a%.0s' {1..51})-b
 fits "a release with the longest name" -f "$work/all.yaml"
 release=sluice
 
+echo '{settings: {limits: off, console: on}, worker: {settings: {queries: off}}}' >"$work/words.yaml"
+must "renders unquoted words" render -f "$work/words.yaml"
+for variable in SLUICE_LIMITS=off SLUICE_CONSOLE=on SLUICE_WORKER_QUERIES=off; do
+    check "and sets $variable" grep -Pzq "name: ${variable%=*}\n +value: \"${variable#*=}\"" \
+        "$work/rendered.yaml"
+done
+
 check "an unknown value is refused" refused --set replicas=3
 check "a misspelt setting of nodes, too" refused --set settings.log-fromat=json
 check "one of workers" refused --set worker.settings.statments=3
