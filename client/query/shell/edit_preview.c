@@ -18,6 +18,7 @@
 #include "proto/job.h"
 #include "proto/jobs/defaults.h"
 #include "proto/message.h"
+#include "proto/source_steps.h"
 #include "proto/utf8.h"
 #include "proto/util/array.h"
 #include "proto/util/strbuf.h"
@@ -161,23 +162,20 @@ static bool changes_keys_needlessly(const struct preview_context *x, const struc
            strcmp(before->result_key, plan_find_view(older)->result_key) == 0;
 }
 
-/* New text gets the newest engine and revision, unless the stored ones keep a view's keys, or keep
- * more state and do not misread the text. Takes `newest`. */
-static struct edit_candidate choose_revision(const struct preview_context *x,
+/* Switches to the engine and revision of `earlier` if those keep a view's keys, or keep more state
+ * and do not misread the text. Takes `newest`. */
+static struct edit_candidate prefer_revision(const struct preview_context *x,
+                                             const Sluice__Query *earlier,
                                              struct edit_candidate newest, char err[ERR_MAX])
 {
-    const Sluice__Query *stored = x->request->stored->query;
-    bool needs_engine_2 =
-        !x->request->may_keep_engine || x->q->close_when_idle || x->q->state_lifetime_ms != 0;
-    if (newest.edit == NULL || (stored->engine == 0 && needs_engine_2) ||
-        stored->revision >= x->q->revision ||
+    if (newest.edit == NULL || earlier->revision >= x->q->revision ||
         (edit_count_discarded(newest.edit) == 0 && !newest.plan->derives_keys)) {
         return newest;
     }
     char ignored[ERR_MAX];
     struct preview_context trial = *x;
     trial.q = message_clone(&x->q->base);
-    use_stored_revision(trial.q, stored);
+    use_stored_revision(trial.q, earlier);
     struct edit_candidate older = plan_candidate(&trial, ignored);
     bool is_better = older.edit != NULL &&
                      (changes_keys_needlessly(x, older.plan, newest.plan) ||
@@ -189,8 +187,24 @@ static struct edit_candidate choose_revision(const struct preview_context *x,
         return newest;
     }
     edit_candidate_free(newest);
-    use_stored_revision(x->q, stored);
+    use_stored_revision(x->q, earlier);
     return plan_candidate(x, err);
+}
+
+/* New text gets the newest engine and revision, unless an earlier one is better. Steps need a
+ * rebuild, so the revision before them offers its corrections without one. Takes `c`. */
+static struct edit_candidate choose_revision(const struct preview_context *x,
+                                             struct edit_candidate c, char err[ERR_MAX])
+{
+    const Sluice__Query *stored = x->request->stored->query;
+    const Sluice__Query before_steps = {.engine = x->q->engine,
+                                        .revision = SOURCE_STEP_REVISION - 1};
+    bool needs_engine_2 =
+        !x->request->may_keep_engine || x->q->close_when_idle || x->q->state_lifetime_ms != 0;
+    if (stored->revision < before_steps.revision) {
+        c = prefer_revision(x, &before_steps, c, err);
+    }
+    return stored->engine == 0 && needs_engine_2 ? c : prefer_revision(x, stored, c, err);
 }
 
 static struct plan_edit_options get_edit_options(const struct preview_context *x,
