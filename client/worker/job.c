@@ -24,6 +24,7 @@
 enum {
     RESTART_MIN_MS = 1000,
     RESTART_MAX_MS = 60000,
+    RETRY_DEMAND_MS = 30000,
     CAPACITY_RESTART_MAX_MS = 16 * 60000,
     SOURCE_CHECK_MS = 30000,
     SOURCE_RECHECK_MS = 3000, /* while the job is reported as stuck on a source */
@@ -408,6 +409,8 @@ static void job_step_start(struct job *j)
     struct job_run *r = j->run;
     char err[ERR_MAX] = "";
     r->started_ms = worker_now_ms();
+    atomic_store(&j->retry_demand_until_ms, r->started_ms + RETRY_DEMAND_MS);
+    atomic_store(&j->retry_demand, atomic_load(&j->unmet_demand));
     atomic_store(&j->unmet_demand, 0);
     r->changes = atomic_load(&j->worker->changes);
     int code = job_connect(j);
@@ -577,6 +580,7 @@ bool job_poll(struct job *j, uint64_t now_ms)
     if (workers > r->workers && r->phase == JOB_WAITING && atomic_load(&j->unmet_demand) != 0) {
         r->not_before_ms = now_ms; /* the new worker can only take its share */
         r->capacity_pause_ms = 0;
+        atomic_store(&j->unmet_demand, 0);
     }
     r->workers = workers;
     if (job_step_is_due(j, now_ms)) {

@@ -155,6 +155,9 @@ static void scheduler_measure_demand(struct worker *w, struct cpu_sample *last)
     LIST_FOREACH(j, &w->jobs, others)
     {
         demand = max_u64(demand, max_u64(atomic_load(&j->demand), atomic_load(&j->unmet_demand)));
+        if (now.at_ms < atomic_load(&j->retry_demand_until_ms)) {
+            demand = max_u64(demand, atomic_load(&j->retry_demand));
+        }
     }
     w->placement.demand = (uint32_t)demand;
     *last = now;

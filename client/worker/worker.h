@@ -149,6 +149,9 @@ struct job {
     struct job_run *run; /* private to job.c */
     atomic_bool stop, failed, restart;
     atomic_uint unmet_demand; /* from job_fail_for_capacity() until the next start */
+    /* The same during the first seconds of the next start, which may yet fail for that reason. */
+    atomic_uint retry_demand;
+    atomic_uint_fast64_t retry_demand_until_ms;
     /* it only finishes its calls, and its next version may start; see job_kind.overlaps */
     atomic_bool superseded;
     atomic_bool unhealthy; /* it has failed here and has not recovered yet */
