@@ -228,7 +228,8 @@ static void call_try(struct call *k)
         char unreachable[sizeof k->last_text];
         nodes_out_of_reach(c, unreachable, sizeof unreachable);
         bool nobody = code == SLUICE_E_NO_CONNECTION || code == SLUICE_E_TIMEOUT;
-        const char *reason = nobody && unreachable[0] != '\0' ? unreachable
+        bool is_cause = (nobody || code == SLUICE_E_NOT_LEADER) && unreachable[0] != '\0';
+        const char *reason = is_cause ? unreachable
                              : k->last_text[0] != '\0'
                                  ? k->last_text
                                  : "timed out waiting for a reply from a node";

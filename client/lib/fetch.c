@@ -360,7 +360,9 @@ static void fetch_try(struct sluice_fetch *f)
     if (left == 0) {
         char why[sizeof f->last_text];
         nodes_out_of_reach(c, why, sizeof why);
-        const char *message = f->last_text[0] != '\0' ? f->last_text
+        /* The nodes that can be reached only refer to the leader, which cannot. */
+        bool hides_cause = f->last_code == SLUICE_E_NOT_LEADER && why[0] != '\0';
+        const char *message = f->last_text[0] != '\0' && !hides_cause ? f->last_text
                               : why[0] != '\0'
                                   ? why
                                   : "timed out waiting for a reply from the shard's nodes";

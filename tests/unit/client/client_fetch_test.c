@@ -6,6 +6,7 @@ struct fetched {
     struct sluice_client *client;
     unsigned calls;
     int code;
+    char message[256];
     uint32_t retry_after_ms;
     uint64_t offset, next, end, records, first_record;
     bool closed, take;
@@ -42,6 +43,7 @@ static void done(struct sluice_fetched *f, void *user)
     g->calls++;
     g->code = f->code;
     assert_non_null(f->message);
+    snprintf(g->message, sizeof g->message, "%s", f->message);
     g->retry_after_ms = f->retry_after_ms;
     g->offset = f->offset;
     g->next = f->next_offset;
@@ -206,6 +208,19 @@ static void test_a_killed_leader(void **state)
     end(&g);
 }
 
+static void test_an_unreachable_leader_is_named(void **state)
+{
+    (void)state;
+    struct fake *f = fake_open(1);
+    struct fetched g = open_at(f);
+    ask(&g, &(struct sluice_fetch_options){0});
+    fake_node_kill(&f->nodes[0]);
+    ask(&g, &(struct sluice_fetch_options){.shared = true, .timeout_ms = 1000});
+    assert_int_equal(g.code, SLUICE_E_NOT_LEADER);
+    assert_non_null(strstr(g.message, "127.0.0.1:"));
+    end(&g);
+}
+
 static void test_what_is_not_there(void **state)
 {
     (void)state;
@@ -284,6 +299,7 @@ int main(void)
         cmocka_unit_test(test_the_trim_horizon), cmocka_unit_test(test_shared), cmocka_unit_test(test_a_killed_leader),
         cmocka_unit_test(test_what_is_not_there), cmocka_unit_test(test_a_closed_shard_tells_its_children),
         cmocka_unit_test(test_cancel_close_and_time),
+        cmocka_unit_test(test_an_unreachable_leader_is_named),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
