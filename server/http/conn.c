@@ -100,6 +100,13 @@ static void on_closed(struct env_conn *io)
     server_defer(s); /* it may have been the last one */
 }
 
+/* A TLS peer may send a key update or an alert at any time. If the socket were closed by then, a
+ * TCP reset would destroy the part of the response that the system still holds. */
+static bool awaits_delivery(const struct conn *c)
+{
+    return c->tls != NULL && !c->server->closing && env_conn_unacked(&c->io) > 0;
+}
+
 /* All that was to be written is written. */
 static void written_out(struct conn *c)
 {
@@ -109,7 +116,7 @@ static void written_out(struct conn *c)
         conn_dirty(c); /* once more, with the farewell */
         return;
     }
-    if (!c->close_linger || c->eof) {
+    if ((!c->close_linger && !awaits_delivery(c)) || c->eof) {
         conn_close(c);
         return;
     }
@@ -484,7 +491,10 @@ void conn_tick(struct conn *c, uint64_t now_ms)
         s->counters.slow_total++;
         conn_close(c);
     } else if (c->state == CONN_LINGER) {
-        if (now_ms >= c->since_ms + s->limits.linger_ms) {
+        uint64_t limit_ms = awaits_delivery(c) ? server_patience_ms(s, s->limits.answer_ms)
+                            : c->close_linger  ? s->limits.linger_ms
+                                               : 0;
+        if (now_ms >= c->since_ms + limit_ms) {
             conn_close(c);
         }
     } else if (c->state != CONN_OPEN) {

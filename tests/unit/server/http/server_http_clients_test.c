@@ -289,6 +289,35 @@ static void large_answers_are_not_copied(void **state)
 }
 
 /* A peer that closes its sending side right behind its request still gets the answer; one that streams is gone. */
+/* The client sends a TLS record while the end of the response is in the server's socket. */
+static void late_record(void **state)
+{
+    (void)state;
+    struct run r;
+    start(&r, true, false);
+    const char *client =
+        "python3 - <<'END'\n"
+        "import os, socket, ssl, time\n"
+        "s = socket.socket()\n"
+        "s.setsockopt(socket.SOL_SOCKET, socket.SO_RCVBUF, 16384)\n"
+        "s.connect(('127.0.0.1', int(os.environ['PORT'])))\n"
+        "context = ssl.create_default_context(cafile=os.environ['DIR'] + '/first.pem')\n"
+        "s = context.wrap_socket(s, server_hostname='localhost')\n"
+        "s.sendall(b'GET /big HTTP/1.1\\r\\nHost: a\\r\\nConnection: close\\r\\n\\r\\n')\n"
+        "f = s.makefile('rb')\n"
+        "while f.readline() != b'\\r\\n': pass\n"
+        "expected = open(os.environ['DIR'] + '/big', 'rb').read()\n"
+        "body = f.read(len(expected) - 60000)\n"
+        "time.sleep(2.5)\n"
+        "s.sendall(b'late')\n"
+        "time.sleep(0.2)\n"
+        "print(body + f.read() == expected)\n"
+        "END";
+    assert_int_equal(command(&r, client), 0);
+    assert_string_equal(r.out, "True\n");
+    finish(&r);
+}
+
 static void half_closed(void **state)
 {
     (void)state;
@@ -372,6 +401,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(curl_plain), cmocka_unit_test(curl_tls), cmocka_unit_test(tls_only), cmocka_unit_test(bad_certificates), cmocka_unit_test(load_of_h2),
         cmocka_unit_test(large_answers_are_not_copied), cmocka_unit_test(half_closed), cmocka_unit_test(streams),
+        cmocka_unit_test(late_record),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
