@@ -54,8 +54,9 @@ kinesis_reads() {
     local iterator
     iterator=$(kinesis GetShardIterator '{"StreamName":"topic","ShardId":"shardId-000000000001",
         "ShardIteratorType":"TRIM_HORIZON"}')
-    kinesis GetRecords "$iterator" | jq -r '.Records[] | "\(.PartitionKey) \(.Data | @base64d)"' |
-        diff <(expected null) -
+    kinesis GetRecords "$iterator" | jq -r '.Records[] |
+        (if .PartitionKey == .SequenceNumber then "numbered" else .PartitionKey end) as $key |
+        "\($key) \(.Data | @base64d)"' | diff <(expected numbered) -
 }
 
 kafka_reads() {
