@@ -176,6 +176,18 @@ check "without the address, it fails" exits 1 "${pytest[@]}" test_without.py -k 
 check "because the node advertises its own port" says "'127.0.0.1:9092'"
 shown_on_failure=()
 
+# ---- one node with TLS ----
+
+at_home() { HOME=$work XDG_CONFIG_HOME=$work/.config PATH=$build:$PATH "$@"; }
+must "the manual's commands start a secure node" at_home follow_manual '--name secure'
+check "its profile writes" at_home "$sluice" --profile secure put orders <<<tea
+docker stop secure >/dev/null && docker rm secure >/dev/null
+must "the first command replaces the container" \
+    exits 0 bash -ec "$(documented "$manual" '--name secure' | head -n 3)"
+check "the profile still works" at_home exits 0 "$sluice" --profile secure get orders
+check "and the record has survived" says '^tea$'
+docker rm --force secure >/dev/null
+
 # ---- three nodes and a worker ----
 
 export COMPOSE_FILE=$PWD/deploy/container/compose.yaml
