@@ -216,7 +216,7 @@ def main():
     problems += list_breaks(recorded, found)
     if options.record:  # an earlier release lacks some commands
         problems += list_unfilled(found, steps)
-    elif "declared" in parts:
+    else:
         problems += (
             f"{s.subject}: there is no such command." for s in steps if s.command == ABSENT
         )
