@@ -97,9 +97,13 @@ check "it is healthy" is_healthy sluice
 check "Kafka's port is published" exits 0 timeout 60 kcat -b 127.0.0.1:9092 -L -t orders
 podman rm --force --volumes sluice >/dev/null
 
-podman run -d --name node --user 1234:1234 --tmpfs /var/lib/sluice sluice >/dev/null
-check "a node runs on a tmpfs, and has kept its health check" until_ok 30 is_healthy node
-podman rm --force --volumes node >/dev/null
+# Podman copies the image's directories to a tmpfs, where only their owner may write to them.
+for mount in --tmpfs=/var/lib/sluice '--user=1234:1234 --tmpfs=/var/lib/sluice:notmpcopyup'; do
+    read -ra words <<<"$mount"
+    podman run -d --name node "${words[@]}" sluice >/dev/null
+    check "a node runs with $mount, and has kept its health check" until_ok 30 is_healthy node
+    podman rm --force --volumes node >/dev/null
+done
 
 documented "$manual" 'image: my-app' >"$work/compose.yaml"
 must "the manual's Compose file starts the dev image" \
