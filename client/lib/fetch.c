@@ -360,8 +360,10 @@ static void fetch_try(struct sluice_fetch *f)
     if (left == 0) {
         char why[sizeof f->last_text];
         nodes_out_of_reach(c, why, sizeof why);
-        /* The nodes that can be reached only refer to the leader, which cannot. */
-        bool hides_cause = f->last_code == SLUICE_E_NOT_LEADER && why[0] != '\0';
+        /* While the leader is unreachable, the last attempt can end in any of these ways. */
+        bool hides_cause = why[0] != '\0' && (f->last_code == SLUICE_E_NOT_LEADER ||
+                                              f->last_code == SLUICE_E_NO_CONNECTION ||
+                                              f->last_code == SLUICE_E_TIMEOUT);
         const char *message = f->last_text[0] != '\0' && !hides_cause ? f->last_text
                               : why[0] != '\0'
                                   ? why

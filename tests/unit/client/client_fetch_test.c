@@ -216,8 +216,10 @@ static void test_an_unreachable_leader_is_named(void **state)
     ask(&g, &(struct sluice_fetch_options){0});
     fake_node_kill(&f->nodes[0]);
     ask(&g, &(struct sluice_fetch_options){.shared = true, .timeout_ms = 1000});
-    assert_int_equal(g.code, SLUICE_E_NOT_LEADER);
-    assert_non_null(strstr(g.message, "127.0.0.1:"));
+    char address[32];
+    snprintf(address, sizeof address, "127.0.0.1:%u: ", f->nodes[0].port);
+    assert_int_not_equal(g.code, 0);
+    assert_non_null(strstr(g.message, address));
     end(&g);
 }
 
