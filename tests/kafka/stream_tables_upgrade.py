@@ -108,7 +108,8 @@ def check_final(name, copy_shards):
 
 
 def feature_level():
-    return json.loads(run(NEW_CLI, "-o", "json", "cluster", "status"))["feature_level"]
+    """Returns 0 for a release that does not report its level."""
+    return json.loads(run(NEW_CLI, "-o", "json", "cluster", "status")).get("feature_level", 0)
 
 
 released_level = feature_level()
