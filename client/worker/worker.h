@@ -149,7 +149,7 @@ struct job {
     struct job_run *run; /* private to job.c */
     atomic_bool stop, failed, restart;
     atomic_uint unmet_demand; /* from job_fail_for_capacity() until the next start */
-    /* The same during the first seconds of the next start, which may yet fail for that reason. */
+    /* The unmet demand also counts early in the next start, which may fail for the same reason. */
     atomic_uint retry_demand;
     atomic_uint_fast64_t retry_demand_until_ms;
     /* it only finishes its calls, and its next version may start; see job_kind.overlaps */

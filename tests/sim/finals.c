@@ -292,7 +292,7 @@ static void free_finals(struct world *w, struct final_read *reads, uint32_t numb
 }
 
 /* The controller undoes a split that cannot start by its log's time. After most clocks were set
- * back, that time stands still until they have reached it again. */
+ * back, that time stalls until they have reached it again. */
 static bool has_split_ahead_of_clock(const struct world *w)
 {
     const struct map_stream *s = world_stream(w);
