@@ -26,6 +26,10 @@ same "each test is in one part" "$(cat "$work/long")" \
 for part in 0/2 3/2 2 a/b; do
     status "the part $part is refused" 2 "$root/tests/run" --list --long --part $part
 done
+for part in 1/2 2/2; do
+    status "part $part accepts a test of any part" 0 tests/run --list --part $part --only lint/text
+done
+status "a part refuses an unknown test" 1 tests/run --list --part 1/2 --only lint/txet
 
 # A project with two tests, of which one fails until the file `repaired` exists.
 mkdir -p "$work/tree"/{.ci,deploy,tests/{lib,script,unit,planted}} "$work/stubs"
