@@ -134,6 +134,9 @@ struct actual_group {
     struct {
         uint64_t term, first, next, void_term, void_index;
     } reached;                  /* recovery/shard_reach.h */
+    struct {
+        uint64_t id, noticed_ms;
+    } reshard;                  /* the last one of which it was the first parent */
 };
 
 struct reconciler {

@@ -291,25 +291,8 @@ static void free_finals(struct world *w, struct final_read *reads, uint32_t numb
     free(reads);
 }
 
-/* The controller undoes a split that cannot start by its log's time. After most clocks were set
- * back, that time stalls until they have reached it again. */
-static bool has_split_ahead_of_clock(const struct world *w)
-{
-    const struct map_stream *s = world_stream(w);
-    const struct node *n = w->nodes[0].node;
-    for (unsigned i = 0; s != NULL && n != NULL && i < s->n_reshards; i++) {
-        if (!s->reshards[i].decided && s->reshards[i].began_ms > env_wall_ms(n->shared.env)) {
-            return true;
-        }
-    }
-    return false;
-}
-
 void world_judge(struct world *w)
 {
-    for (unsigned i = 0; i < LOOKS && has_split_ahead_of_clock(w); i++) {
-        sim_run_until(w->sim, sim_now_ns(w->sim) + 200 * MS);
-    }
     struct final_read *reads = NULL;
     uint32_t numbers = 0;
     bool agree = false;

@@ -32,10 +32,18 @@ static void propose_step(struct controller *c, const struct map_stream *s, enum 
     reconciler_propose(c, &e);
 }
 
-/* By the log's time: a new leader does not begin to wait anew. */
-static bool out_of_patience(struct controller *c, const struct map_reshard *x, uint64_t ms)
+/* By the log's time, so that a new leader does not begin to wait anew. That time stands still after
+ * the clocks were set back, so this leader's monotonic clock limits the wait too. */
+static bool out_of_patience(struct controller *c, const struct map_stream *s,
+                            const struct map_reshard *x, uint64_t ms)
 {
-    return controller_time(c) > x->began_ms + ms;
+    struct actual_group *a = actual_group(c, cluster_map_shard(s, x->parents[0])->group);
+    if (a != NULL && a->reshard.id != x->id) {
+        a->reshard.id = x->id;
+        a->reshard.noticed_ms = controller_now(c);
+    }
+    return controller_time(c) > x->began_ms + ms ||
+           (a != NULL && controller_now(c) > a->reshard.noticed_ms + ms);
 }
 
 static bool led(const struct controller *c, const struct map_stream *s, const uint32_t *shards, unsigned n)
@@ -64,7 +72,7 @@ static bool may_go_without(struct controller *c, const struct map_stream *s,
         }
     }
     return node_down_ms(c, node) >= DEAD_MS ||
-           ((slow || !node_up(c, node)) && out_of_patience(c, x, DEAD_MS));
+           ((slow || !node_up(c, node)) && out_of_patience(c, s, x, DEAD_MS));
 }
 
 /* Each member of the children has taken an entry, so its log is there. A child whose members did not all begin has less left to lose than its parent had: one disk, and
@@ -99,7 +107,7 @@ static void prepare(struct controller *c, const struct map_stream *s, const stru
     bool children = led(c, s, x->children, x->n_children);
     if (children && whole(c, s, x) && led(c, s, x->parents, x->n_parents)) {
         propose_step(c, s, RESHARD_STEP_DECIDE, x->id, NULL);
-    } else if (out_of_patience(c, x, PATIENCE_MS)) {
+    } else if (out_of_patience(c, s, x, PATIENCE_MS)) {
         propose_step(c, s, RESHARD_STEP_UNDO, x->id, NULL);
     } else {
         reconciler_note(
@@ -134,7 +142,7 @@ static void go_forward(struct controller *c, const struct map_stream *s, const s
                         "then opening the new ones",
                         s->name, reshard_noun(x), x->parents[0]);
     }
-    if ((c->settings->test_disable_server & SERVER_RULE_DECIDE) != 0 && out_of_patience(c, x, IMPATIENCE_MS)) {
+    if ((c->settings->test_disable_server & SERVER_RULE_DECIDE) != 0 && out_of_patience(c, s, x, IMPATIENCE_MS)) {
         propose_step(c, s, RESHARD_STEP_UNDO, x->id, NULL);
     }
 }

@@ -208,6 +208,32 @@ STORY(children_are_whole_when_it_is_decided)
     CHECK(await_active(w, 20000));
 }
 
+/* The log's time stands still after the clocks were set back. That does not prolong the wait for a
+ * split that cannot start, here because its parent's only node is down. */
+STORY(undone_while_the_clocks_catch_up)
+{
+    world_open(w, 3);
+    unsigned controller = controller_leader_node(w->nodes[0].node->controller) - 1;
+    char name[] = "a";
+    do { /* so that the next stream is on another node */
+        create_stream(w, 0, name, 1);
+    } while (leader(w) != controller && ++name[0] < 'j');
+    create_stream(w, 0, "s", 1);
+    unsigned l = leader(w);
+    CHECK(l != controller);
+    for (unsigned i = 0; i < 3; i++) {
+        sim_host_set_clock(w->nodes[i].host, -3600000, 0);
+    }
+    run_ms(w, 2000);
+    node_down(w, l, SIM_CRASH_KILL);
+    run_ms(w, 10000);
+    split_send(dial(w, controller), 0);
+    run_ms(w, 9000);
+    CHECK(stream_now(w)->n_reshards == 1 && !stream_now(w)->reshards[0].decided);
+    CHECK(await_active(w, 3000));
+    CHECK(stream_now(w)->n_shards == 1);
+}
+
 /* A closed parent is listed and read until its retention has passed, then it vanishes, with its group; its children keep its number. */
 STORY(expired_parents_vanish)
 {
@@ -242,6 +268,7 @@ int main(int argc, char **argv)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(closed_is_told_when_it_is_committed), cmocka_unit_test(decided_goes_forward), cmocka_unit_test(undecided_is_undone),
         cmocka_unit_test(expired_parents_vanish), cmocka_unit_test(children_are_whole_when_it_is_decided),
+        cmocka_unit_test(undone_while_the_clocks_catch_up),
     };
     if (argc > 1) {
         cmocka_set_test_filter(argv[1]);
