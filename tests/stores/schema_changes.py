@@ -90,6 +90,13 @@ def await_result(name, expected):
     equal(f"the result of {name}", until_equal(60, read, [expected]), [expected])
 
 
+def await_records_read(name, expected):
+    def read():
+        return json.loads(sluice("-o", "json", "query", "describe", name))["records_in"]
+
+    equal(f"{name} stops directly before the change", until_equal(60, read, expected), expected)
+
+
 def await_sql(text, expected):
     equal(text, until_equal(60, lambda: sql(text), expected), expected)
 
@@ -240,8 +247,12 @@ def test_avro():
     query("others", "SELECT sum(o.a) AS n FROM sales")
     put("sales", [old, new, other, old, new, record("Sale", "a", "amount")])
     await_status("query", "prices", "stuck", "'o.price' was replaced by 'o.amount'")
-    await_result("prices", 3)
+    await_records_read("prices", 6)
     await_result("others", 6)
+    # The change is within a step, whose result appears only when the query continues.
+    both = "coalesce(o.amount, (data ->> '$.o.price')::INTEGER)"
+    query("prices", f"SELECT sum({both}) AS n FROM sales", "update")
+    await_result("prices", 4)
 
 
 def test_missed_tombstones():
@@ -356,11 +367,10 @@ def test_renamed():
     query("total", "SELECT sum(price) AS n FROM latest(named)")
     query("unaffected", "SELECT sum(other) AS n, 1 AS price FROM latest(named)")
     await_result("total", 20)
+    await_sql("SELECT sum(price) FROM named", "20")
     put("named", events(range(20), price=2, other=1) + events(range(10), amount=3, other=2))
     await_result("unaffected", 30)
-    words = ["-o", "json", "query", "describe", "total"]
-    read = until_equal(60, lambda: json.loads(sluice(*words))["records_in"], 40)
-    equal("the query reads exactly the records before the change", read, 40)
+    await_records_read("total", 40)
     await_sql("SELECT sum(price) FROM named", "40")
     kill = [f"{repository}/deploy/cluster", "kill", "1", "--dir", f"{work}/cluster"]
     subprocess.run(kill, check=True)
