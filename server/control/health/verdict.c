@@ -229,7 +229,8 @@ static uint32_t find_address_symptoms(const struct verdict *v, unsigned node)
         return 0;
     }
     bool fails = (results >> ADDRESS_STATE(FAILS) & 1) != 0;
-    bool ready = conditions_weigh(v->nodes[node].observed, 0).ready;
+    /* A node that only waits for its address is otherwise ready, so the wait delays no report. */
+    bool ready = conditions_weigh(v->nodes[node].observed & ~CONDITION(ANNOUNCING), 0).ready;
     return CONDITION(ADDRESS_UNCONFIRMED) | (fails ? CONDITION(ADDRESS_FAILS) : 0) |
            (fails && ready ? CONDITION(UNREACHABLE) : 0);
 }

@@ -121,6 +121,13 @@ static unsigned controller_node(struct world *w)
     return id - 1;
 }
 
+static uint64_t get_findings(struct world *w)
+{
+    struct health_stats stats;
+    health_get_stats(w->nodes[controller_node(w)].node->controller, &stats);
+    return stats.findings;
+}
+
 /* Returns the findings of `cluster check`, after verifying that all nodes are ready. */
 static uint64_t findings(struct world *w)
 {
@@ -128,9 +135,7 @@ static uint64_t findings(struct world *w)
     for (unsigned i = 0; i < 3; i++) {
         CHECK(node_ready(w->nodes[i].node, reason));
     }
-    struct health_stats stats;
-    health_get_stats(w->nodes[controller_node(w)].node->controller, &stats);
-    return stats.findings;
+    return get_findings(w);
 }
 
 /* The port cannot even carry what a follower receives, and its node leads the controller. */
@@ -237,6 +242,7 @@ STORY(a_restarted_node_leads_only_once_its_name_is_current)
     for (unsigned i = 0; i < 650; i++) {
         run_ms(w, 100);
         CHECK(count_led(w, 1) == 0);
+        CHECK(i < 200 || (get_findings(w) & health_bit(HEALTH_UNREACHABLE)) != 0);
     }
     CHECK((findings(w) & health_bit(HEALTH_UNREACHABLE)) != 0);
     point_name(w, 1, w->nodes[1].host);
@@ -489,7 +495,9 @@ STORY(a_stale_name_is_found_after_all_nodes_have_restarted)
         node_up(w, i);
     }
     CHECK(await_readiness_ms(w, 0, 10000) < 10000 && await_readiness_ms(w, 1, 10000) < 10000);
-    run_ms(w, 65000);
+    run_ms(w, 30000);
+    CHECK((get_findings(w) & health_bit(HEALTH_UNREACHABLE)) != 0);
+    run_ms(w, 35000);
     CHECK(count_led(w, 2) == 0 && (findings(w) & health_bit(HEALTH_UNREACHABLE)) != 0);
 }
 
