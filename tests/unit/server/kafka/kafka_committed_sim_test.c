@@ -20,6 +20,7 @@ static void open_producers(struct world *w, unsigned nodes)
 {
     w->tune = tune_node;
     plain.c = open_topic(w, nodes);
+    announce_reader(plain.c);
     alice = txn_open(plain.c, "alice", true);
     bob = txn_open(plain.c, "bob", false);
 }

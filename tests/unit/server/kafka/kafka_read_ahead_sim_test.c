@@ -295,10 +295,13 @@ static struct fetched fetch_step(struct kafka_client *c, int64_t offset)
 /* Returns a new client for which the node has read ahead from this offset of partition 0. */
 static struct kafka_client *prepare_read_ahead(struct world *w, unsigned node, int64_t offset)
 {
+    announce_reader(kafka_dial(w, node));
+    uint64_t version = w->nodes[node].node->map->version;
     struct kafka_client *c = kafka_dial(w, node);
     CHECK(fetch_step(c, offset - STEP).next == offset);
     run_ms(w, 20);
     CHECK(kafka_node_metrics(w, node).fetch_memory_bytes >= STEP_BYTES);
+    CHECK(w->nodes[node].node->map->version == version); /* a new map would make it unusable */
     return c;
 }
 

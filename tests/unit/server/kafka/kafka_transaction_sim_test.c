@@ -511,6 +511,31 @@ BOTH_PROTOCOLS(a_start_at_latest_during_an_election_gets_the_whole_transaction)
     sluice__application_sync_reply__free_unpacked(r, NULL);
 }
 
+BOTH_PROTOCOLS(x18_a_leader_without_contact_appends_no_batch)
+{
+    struct test_transactor t = start_producer(w, implicit);
+    write_everywhere(&t, 0);
+    const struct shard *s = txn_leader_of(w, "s", 0);
+    unsigned node = txn_node_of(s);
+    struct test_transactor isolated = t;
+    isolated.c = kafka_dial(w, node);
+    cut(w, node, (node + 1) % 3, true);
+    cut(w, node, (node + 2) % 3, true);
+    while (group_contact_age_ms(s->group) == 0) {
+        run_ms(w, 1);
+    }
+    uint64_t last_index = group_last_index(s->group);
+    KAFKA_SEND(isolated.c, txn_produce_version(&t),
+               txn_produce_request(&isolated, 0, numbered(1, 1)));
+    run_ms(w, 20);
+    CHECK(group_leader(s->group) == group_raft_id(s->group));
+    CHECK(group_last_index(s->group) == last_index);
+    cut(w, node, (node + 1) % 3, false);
+    cut(w, node, (node + 2) % 3, false);
+    write_everywhere(&t, 1);
+    CHECK(txn_end(&t, true) == 0 && has_committed(w, 2));
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -532,6 +557,7 @@ int main(void)
         cmocka_unit_test(x4_a_late_end_spares_the_next_transaction),
         cmocka_unit_test(x5_a_fenced_producer_changes_nothing),
         cmocka_unit_test(x9_a_repeated_request_gets_its_original_result),
+        cmocka_unit_test(x18_a_leader_without_contact_appends_no_batch),
         cmocka_unit_test(a_full_shard_admits_a_transaction_once_another_ends),
         cmocka_unit_test(a_start_at_latest_during_an_election_gets_the_whole_transaction),
     };
