@@ -378,6 +378,18 @@ STORY(the_scrub_finds_lost_objects_without_a_reader)
     CHECK(m->store_damaged_total >= 6); /* the alert goes on */
 }
 
+/* Returns true if the store has an extent with both expired and retained records. */
+static bool has_partly_expired_extent(struct world *w)
+{
+    uint64_t first = leading_shard(w)->state.first;
+    bool found = false;
+    for (size_t i = 0, n = list_extents(); i < n; i++) {
+        struct object_ref ref = ref_of(tier.objects[i].name);
+        found |= ref.level == 0 && ref.from < first && first < ref.to;
+    }
+    return found;
+}
+
 STORY(t5_t6_objects_are_deleted_when_their_records_expire_and_not_before)
 {
     tier_open(w);
@@ -393,9 +405,14 @@ STORY(t5_t6_objects_are_deleted_when_their_records_expire_and_not_before)
         }
     }
     set_retention(w, RETENTION_HOURS);
+    run_ms(w, 1000); /* the change trims once more by the previous retention, to an extent's end */
+    Sluice__StreamTrim trim = SLUICE__STREAM_TRIM__INIT;
+    trim.stream_id = (ProtobufCBinaryData){sizeof w->stream_id, w->stream_id};
+    trim.offset = leading_shard(w)->state.first + RECORDS;
+    CHECK(decode(ask(w, leader(w), FRAME_STREAM_TRIM, &trim)).code == 0);
     run_ms(w, 4 * HOUR_MS);
     uint64_t first = leading_shard(w)->state.first;
-    CHECK(first > 0);
+    CHECK(first == trim.offset && first > RECORDS && has_partly_expired_extent(w));
     check_all_readable(w, 0, first);
     CHECK(fetch(dial(w, 0), first - 1, 0).code == SLUICE_E_EXPIRED);
     for (size_t i = 0, n = list_extents(); i < n; i++) {

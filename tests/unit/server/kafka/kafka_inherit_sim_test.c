@@ -183,9 +183,14 @@ STORY(a_producer_continues_in_a_partition_that_was_idle_at_a_restore)
     lose_cluster(w);
     restore_cluster(w);
     await_active_stream(w);
+    /* The restore's gap has the same effect, but the recovery of a whole shard leaves no gap. */
+    w->group = cluster_map_shard(current_stream(w), 2)->group;
+    const struct dedupe *table = dedupe_kafka(leading_shard(w)->state.dedupe);
+    CHECK(table != NULL && dedupe_forgotten(table) > 0);
     split_partition(w, 0);
     int64_t offset = produce(w, 1, 1, RECORDS);
     CHECK(offset >= RECORDS && produce(w, 1, 1, RECORDS) == offset);
+    CHECK(produce(w, 1, 2, RECORDS) > offset); /* its earlier batches may be in extents */
 }
 
 int main(void)
