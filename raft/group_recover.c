@@ -12,10 +12,13 @@ enum { NO_NODE = 0, NO_LEADER = 1 };
 
 uint64_t group_missed_term_start(const struct group *g)
 {
-    struct group_peer peers[GROUP_MEMBERS_MAX];
-    unsigned n = group_ready(g) ? group_peers(g, peers, ARRAY_LEN(peers)) : 0;
+    const struct raft *r = &g->raft;
+    unsigned n = group_ready(g) && r->leader_state.progress != NULL ? r->configuration.n : 0;
     for (unsigned i = 0; i < n; i++) {
-        if (peers[i].voter && peers[i].match_index < g->barrier_index) {
+        const struct raft_server *s = &r->configuration.servers[i];
+        uint64_t stored =
+            s->id == g->raft_id ? r->last_stored : r->leader_state.progress[i].match_index;
+        if (s->role == RAFT_VOTER && stored < g->barrier_index) {
             return g->barrier_index;
         }
     }

@@ -18,7 +18,7 @@ enum {
     TIMEOUT_MS = 60000
 };
 
-static bool counting;
+static bool counting, has_fast_hours;
 
 static void toggle_for_nodes(void *world, struct sim_host *host, bool begins)
 {
@@ -46,7 +46,7 @@ static void tune_node(struct settings *s, unsigned node)
     kafka_on(s, node);
     s->segment_first = s->segment_max = 16 << 20;
     s->cache = 1 << 20; /* so that fetches read from the disk */
-    s->time_scale = 3600000 / HOUR_MS;
+    s->time_scale = has_fast_hours ? 3600000 / HOUR_MS : s->time_scale;
     if (tier.store == NULL) {
         tier.store = object_sim_new(tier.world->sim, tier.world->seed);
     }
@@ -207,9 +207,11 @@ int main(void)
 {
     static struct world kafka, tiered, followed, wide;
     struct kafka_client *c = start_cluster(&kafka);
+    announce_reader(c);
     CALLGRIND_START_INSTRUMENTATION;
     count_kafka(c, LARGE_BYTES, "kafka-put-1k", "kafka-read-1k");
     count_kafka(c, SMALL_BYTES, "kafka-put-100", "kafka-read-100");
+    has_fast_hours = true; /* its frequent read notices would have discarded reads ahead above */
     count_tiering(start_cluster(&tiered));
     c = start_cluster(&followed);
     struct test_batch batch = create_batch(LARGE_BYTES);
