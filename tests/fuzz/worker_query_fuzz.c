@@ -16,9 +16,10 @@ static void fuzz_outputs(const uint8_t *copy, size_t size)
         if (!query_outputs_read(copy, size, n, &b, &o)) {
             continue;
         }
-        sluice_assert(o.n == n);
-        for (uint32_t i = 0; i < n; i++) {
+        sluice_assert(o.n <= n); /* steps are not listed */
+        for (uint32_t i = 0; i < o.n; i++) {
             const struct query_output *one = &o.v[i];
+            sluice_assert(one->target != ENGINE_STEP && (o.n < n || one->step_ms == 0));
             const uint8_t *key = one->key, *data = one->data;
             sluice_assert(key >= copy && data == key + one->key_len &&
                           data + one->data_len <= copy + size);
