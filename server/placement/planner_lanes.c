@@ -140,7 +140,7 @@ static void take_best_placement(struct spread *s, uint32_t *placements, size_t n
     memcpy(nodes, &placements[best * s->width], size);
     memmove(&placements[s->width], placements, best * size);
     memcpy(placements, nodes, size);
-    add_count(&s->leaders, s->p, (struct lane_slot){nodes[0], group}, 1);
+    add_count(&s->leaders, s->p, (struct lane_slot){placements[0], group}, 1);
     for (unsigned k = 0; k < s->width; k++) {
         add_count(&s->replicas, s->p, (struct lane_slot){nodes[k], group}, 1);
     }

@@ -97,7 +97,7 @@ void edit_results_save(const struct edit_results *r, const struct edit_results_s
     struct out_buffer block = {0};
     block_begin(&block, BLOCK_RESULTS, to->plan);
     for (size_t i = 0; i < 2 * r->n; i++) { /* deletes first, because a row may have a new key */
-        const struct edit_result *e = r->v[i % r->n];
+        const struct edit_result *e = r->v[i < r->n ? i : i - r->n];
         if ((e->data_len == 0) != (i < r->n) || !needs_correction(e, to->writes)) {
             continue;
         }

@@ -569,6 +569,7 @@ static void describe_fills(const struct preview_context *x, const struct edit_ca
 static json_t *describe_edit(const struct preview_context *x, const struct edit_candidate *c)
 {
     bool rebuilds = x->request->feature_level >= LEVEL_REBUILDS;
+    sluice_assert(c->edit == NULL || x->previous != NULL);
     if (c->edit != NULL && !rebuilds) {
         remove_rebuild(x, c);
     }
