@@ -96,7 +96,7 @@ static void a_busy_replica_prevents_a_choice(void **state)
 static void the_backup_wins_only_if_it_is_newer(void **state)
 {
     (void)state;
-    struct backup_entry b = {
+    static struct backup_entry b = {
         .group = 7, .term = 4, .index = 50, .first = 3, .end = 480, .section.len = 9};
     evidence.backup = &b;
     assert_int_equal(copy_choose(&evidence).section.len, 9);
