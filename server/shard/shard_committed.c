@@ -20,6 +20,16 @@ uint64_t shard_stable_time_ms(const struct shard *s)
     return earliest_ms;
 }
 
+uint64_t shard_limit_to_end_ms(const struct shard *s, uint64_t time_ms)
+{
+    if (!s->state.closed) {
+        return time_ms;
+    }
+    const struct map_shard *m =
+        s->lane->map != NULL ? cluster_map_shard_by_group(s->lane->map, s->group_id) : NULL;
+    return m != NULL && m->ended ? min_u64(time_ms, m->ended_ms) : 0;
+}
+
 void shard_list_transactions(const struct shard *s, Sluice__PositionReply *reply)
 {
     const struct transactions *t = s->state.transactions;

@@ -146,7 +146,8 @@ static uint64_t tip(struct shard *s)
         return shard_stable_time_ms(s);
     }
     uint64_t now = s->next_in_flight == s->state.next ? shard_time(s) : 0;
-    return max_u64(now > TIP_SLACK_MS ? now - TIP_SLACK_MS : 0, s->state.time_ms);
+    now = now > TIP_SLACK_MS ? now - TIP_SLACK_MS : 0;
+    return shard_limit_to_end_ms(s, max_u64(now, s->state.time_ms));
 }
 
 /* The shard may be gone after it. */

@@ -24,10 +24,9 @@ static struct shard_completion get_promise(const struct shard *s, bool is_view)
     if (is_view) {
         return s->state.complete;
     }
-    bool is_held = shard_count_unstable(s) > 0;
-    return (struct shard_completion){.time_ms =
-                                         is_held ? shard_stable_time_ms(s) : s->state.time_ms,
-                                     .offset = shard_visible_end(s, false)};
+    uint64_t time_ms = shard_count_unstable(s) > 0 ? shard_stable_time_ms(s)
+                                                   : shard_limit_to_end_ms(s, s->state.time_ms);
+    return (struct shard_completion){.time_ms = time_ms, .offset = shard_visible_end(s, false)};
 }
 
 /* Such a time comes from a clock that was wrong. Waiting for it would stop the reader. */

@@ -234,6 +234,54 @@ STORY(undone_while_the_clocks_catch_up)
     CHECK(stream_now(w)->n_shards == 1);
 }
 
+/* Checks the times before which the parent claims to have all records, in a fetch and a promise. */
+static void check_complete_times(struct world *w, uint64_t offset, uint64_t expected_ms)
+{
+    struct client *c = dial(w, leader(w));
+    Sluice__Fetch f = SLUICE__FETCH__INIT;
+    f.stream_id = (ProtobufCBinaryData){16, w->stream_id};
+    f.offset = offset;
+    f.mode = SLUICE__READ_MODE__FRESH;
+    const struct got *g = client_await(c, client_send(c, FRAME_FETCH, &f, NULL, 0), 2000);
+    CHECK(g != NULL && g->kind == FRAME_FETCH_REPLY);
+    Sluice__FetchReply *fetched = sluice__fetch_reply__unpack(NULL, g->len, g->message);
+    CHECK(fetched->closed && fetched->tip_ms == expected_ms);
+    sluice__fetch_reply__free_unpacked(fetched, NULL);
+    Sluice__Promise p = SLUICE__PROMISE__INIT;
+    p.stream_id = f.stream_id;
+    p.wanted_ms = UINT64_MAX;
+    p.wait_ms = 1000;
+    g = client_await(c, client_send(c, FRAME_PROMISE, &p, NULL, 0), 2000);
+    CHECK(g != NULL && g->kind == FRAME_PROMISE_REPLY);
+    Sluice__PromiseReply *promise = sluice__promise_reply__unpack(NULL, g->len, g->message);
+    CHECK(promise->offset == offset && promise->time_ms == expected_ms);
+    sluice__promise_reply__free_unpacked(promise, NULL);
+}
+
+/* With a later time, a query would close windows for which the children still have records. */
+STORY(a_closed_parent_reports_no_time_after_its_end)
+{
+    world_open(w, 3);
+    create_stream(w, 0, "s", 3);
+    struct client *c = dial(w, leader(w));
+    CHECK(put(c, &(struct producer){.id = {7}}, 0, 3).code == 0);
+    split_send(c, 0);
+    run_ms(w, 1000);
+    CHECK(await_active(w, 5000));
+    uint64_t ended_ms = cluster_map_shard(stream_now(w), 0)->ended_ms;
+    run_ms(w, 10000);
+    check_complete_times(w, 3, ended_ms);
+    Sluice__StreamUpdate m = SLUICE__STREAM_UPDATE__INIT;
+    m.name = (char *)"s";
+    m.retention_hours = 48;
+    c = dial(w, leader(w));
+    uint64_t update = client_send(c, FRAME_STREAM_UPDATE, &m, NULL, 0);
+    CHECK(decode(client_await(c, update, 5000)).code == 0);
+    run_ms(w, 2000);
+    CHECK(shard_on(w, leader(w))->state.time_ms >= ended_ms + 10000);
+    check_complete_times(w, 3, ended_ms);
+}
+
 /* A closed parent is listed and read until its retention has passed, then it vanishes, with its group; its children keep its number. */
 STORY(expired_parents_vanish)
 {
@@ -269,6 +317,7 @@ int main(int argc, char **argv)
         cmocka_unit_test(closed_is_told_when_it_is_committed), cmocka_unit_test(decided_goes_forward), cmocka_unit_test(undecided_is_undone),
         cmocka_unit_test(expired_parents_vanish), cmocka_unit_test(children_are_whole_when_it_is_decided),
         cmocka_unit_test(undone_while_the_clocks_catch_up),
+        cmocka_unit_test(a_closed_parent_reports_no_time_after_its_end),
     };
     if (argc > 1) {
         cmocka_set_test_filter(argv[1]);
