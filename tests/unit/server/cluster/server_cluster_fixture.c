@@ -1,6 +1,13 @@
 /* Starts, stops and inspects the simulated nodes of server_cluster_fixture.h. */
 #include "tests/unit/server/cluster/server_cluster_fixture.h"
 
+/* Ends a story that hangs. Sanitizers make the same story several times slower. */
+#ifdef SLUICE_SANITIZED
+enum { STORY_CPU_SECONDS = 600 };
+#else
+enum { STORY_CPU_SECONDS = 120 };
+#endif
+
 static void world_log(void *arg, struct sim_host *host, const char *line, size_t n)
 {
     struct world *w = arg;
@@ -271,7 +278,7 @@ bool story_holds(void (*fn)(struct world *w), uint64_t seed)
     assert_true(pid >= 0);
     if (pid == 0) {
         /* The limit is CPU time, so that a busy machine does not use it up. */
-        setitimer(ITIMER_PROF, &(struct itimerval){.it_value.tv_sec = 120}, NULL);
+        setitimer(ITIMER_PROF, &(struct itimerval){.it_value.tv_sec = STORY_CPU_SECONDS}, NULL);
         struct world *w = xcalloc(1, sizeof *w);
         w->seed = seed;
         fn(w);
@@ -279,5 +286,8 @@ bool story_holds(void (*fn)(struct world *w), uint64_t seed)
     }
     int status = 0;
     assert_int_equal(waitpid(pid, &status, 0), pid);
+    if (WIFSIGNALED(status) && WTERMSIG(status) == SIGPROF) {
+        fprintf(stderr, "the story exceeded its %d s of CPU time\n", STORY_CPU_SECONDS);
+    }
     return WIFEXITED(status) && WEXITSTATUS(status) == 0;
 }
