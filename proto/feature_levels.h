@@ -161,6 +161,8 @@ enum {
 
     /* Jobs of every kind have JobInfo.created_level, and new ones get the defaults of 0.7.0. */
     FEATURE_LEVEL_JOB_DEFAULTS = 19,
+    /* Stored policies, roles and connections get the rules of 0.7.0, and losses are refused. */
+    FEATURE_LEVEL_SAFE_DEFAULTS = 19,
 };
 
 #endif
