@@ -5,6 +5,7 @@
 #include "proto/unpack.h"
 #include "server/control/health/health_impl.h"
 #include "server/control/health/health_text.h"
+#include "server/control/health/level_notices.h"
 #include "server/state/map/map_compaction.h"
 
 /* The rest of a frame is left for the other findings, and for forwarding the reply. */
@@ -141,7 +142,7 @@ static void reply_with_report(struct call *call, const struct health_input *in, 
     reply.zones = in->n_zones;
     reply.shards = in->n_groups > 0 ? (uint32_t)in->n_groups - 1 : 0;
     struct finding_message *messages = xcalloc(HEALTH_KIND_COUNT, sizeof *messages);
-    Sluice__CheckFinding *list[HEALTH_KIND_COUNT];
+    Sluice__CheckFinding *list[HEALTH_KIND_COUNT + LEVEL_NOTICES_MAX];
     reply.findings = list;
     for (enum health_kind kind = 0; kind < HEALTH_KIND_COUNT; kind++) {
         if (report.findings[kind].found) {
@@ -150,7 +151,12 @@ static void reply_with_report(struct call *call, const struct health_input *in, 
             list[reply.n_findings++] = &messages[kind].finding;
         }
     }
+    struct level_notices *notices = level_notices_gather(call->c);
+    for (size_t i = 0; i < notices->n; i++) {
+        list[reply.n_findings++] = &notices->findings[i];
+    }
     call_answer(call, FRAME_CLUSTER_CHECK_REPLY, &reply);
+    level_notices_free(notices);
     for (struct finding_message *x = messages; x < messages + HEALTH_KIND_COUNT; x++) {
         free(x->finding.message);
         free(x->finding.remedy);

@@ -1,0 +1,73 @@
+/* See level_notices.h. */
+#include "server/control/health/level_notices.h"
+
+#include <stdarg.h>
+#include <stdlib.h>
+
+#include "proto/util/strbuf.h"
+#include "server/control/health/health_impl.h"
+
+enum { MESSAGE_SIZE = 640 }; /* so that all notices fit into the reply */
+
+struct level_check {
+    const char *kind; /* CheckFinding.kind */
+    void (*run)(struct controller *c, struct level_notices *notices);
+    const char *remedy;
+};
+
+static const struct level_check checks[] = {
+    {NULL, NULL, NULL},
+};
+
+static void add_finding(struct level_notices *notices, const char *kind, const char *message,
+                        const char *remedy)
+{
+    Sluice__CheckFinding *f = &notices->findings[notices->n++];
+    sluice__check_finding__init(f);
+    f->kind = (char *)kind;
+    f->severity = HEALTH_SEVERITY(NOTICE);
+    f->message = xstrdup(message);
+    f->remedy = (char *)remedy;
+}
+
+void level_notices_add(struct level_notices *notices, const char *format, ...)
+{
+    if (notices->n == LEVEL_NOTICES_MAX - 1) {
+        notices->n_omitted++;
+        return;
+    }
+    char message[MESSAGE_SIZE];
+    struct strbuf text = strbuf_fixed(message, sizeof message);
+    va_list args;
+    va_start(args, format);
+    strbuf_vprintf(&text, format, args);
+    va_end(args);
+    add_finding(notices, notices->check->kind, message, notices->check->remedy);
+}
+
+struct level_notices *level_notices_gather(struct controller *c)
+{
+    struct level_notices *notices = xcalloc(1, sizeof *notices);
+    if (c->map == NULL || c->map->level >= FEATURE_LEVEL_SAFE_DEFAULTS) {
+        return notices;
+    }
+    for (notices->check = checks; notices->check->run != NULL; notices->check++) {
+        notices->check->run(c, notices);
+    }
+    if (notices->n_omitted > 0) {
+        char message[ERR_MAX];
+        err_set(message, "%zu more stored objects will stop working at feature level %d.",
+                notices->n_omitted, FEATURE_LEVEL_SAFE_DEFAULTS);
+        add_finding(notices, "level_notices_omitted", message,
+                    "Repair those that are listed, and run this check again.");
+    }
+    return notices;
+}
+
+void level_notices_free(struct level_notices *notices)
+{
+    for (size_t i = 0; i < notices->n; i++) {
+        free(notices->findings[i].message);
+    }
+    free(notices);
+}

@@ -1,0 +1,30 @@
+/* level_notices.h: the stored objects that will stop working at FEATURE_LEVEL_SAFE_DEFAULTS.
+ * Below that level, CLUSTER_CHECK has one finding for each. To add a kind of object, declare its
+ * check here, and give it a row in level_notices.c. */
+#ifndef SLUICE_CONTROL_HEALTH_LEVEL_NOTICES_H
+#define SLUICE_CONTROL_HEALTH_LEVEL_NOTICES_H
+
+#include <stddef.h>
+
+#include "sluice.pb-c.h"
+
+enum { LEVEL_NOTICES_MAX = 200 }; /* the last one counts the objects that do not fit */
+
+struct controller;
+struct level_notices {
+    Sluice__CheckFinding findings[LEVEL_NOTICES_MAX];
+    size_t n, n_omitted;
+    const struct level_check *check; /* the one that is running */
+};
+
+/* Runs all checks, unless the cluster has reached the level. Never returns NULL. */
+struct level_notices *level_notices_gather(struct controller *c);
+void level_notices_free(struct level_notices *notices);
+
+/* For a check: reports one object, in a sentence that names it and its account. */
+void level_notices_add(struct level_notices *notices, const char *format, ...)
+    __attribute__((format(printf, 2, 3)));
+
+/* The checks. They run for every request, on the controller's lane, and c->map is not NULL. */
+
+#endif
