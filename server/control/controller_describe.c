@@ -245,7 +245,7 @@ static void describe_stream(struct call *call, const struct map_stream *s, uint8
             migration_progress_record(call->c, s, m->progress);
         }
         info.migration_progress = migration_progress_get(call->c, s, &progress) ? &progress : NULL;
-        if (scaling_pause_describe(&pause, s, env_wall_ms(call->c->o.env), NULL)) {
+        if (scaling_pause_describe(&pause, s, call->c->settings, env_wall_ms(call->c->o.env), NULL)) {
             info.scaling_pause = &pause.message;
             info.scaling_paused_until_ms = pause.message.until_ms;
         }

@@ -7,12 +7,14 @@
 #include "proto/batch_layout.h"
 #include "server/shard/heat.h"
 #include "server/shard/shard.h"
+#include "server/state/accounts/stream_quota.h"
 #include "server/state/scaling/hash_position.h"
 #include "server/state/map/map_scaling.h"
 
 enum {
     NOMINAL_PERCENT = 100,
     RETRY_AFTER_MAX_MS = 60000,
+    QUOTA_CHECK_MS = 5000,
     DEBT_MAX_MS = 30000 /* limits what others pay for producers that reconnect to escape pauses */
 };
 
@@ -24,16 +26,28 @@ static void configure_bucket(const struct shard *s, struct quota *bucket, uint64
     quota_resize(bucket, rate, rate * seconds, env_now_ms(s->lane->env));
 }
 
-static bool saves_capacity(const struct shard *s)
+/* Counting an account's shards takes too long to repeat it for every version of the map. */
+static uint32_t find_on_demand_percent(struct shard *s, const struct map_stream *stream)
 {
-    return s->lane->settings.saved_capacity_s != 0;
+    struct shard_capacity *c = &s->capacity;
+    const struct lane *l = s->lane;
+    uint64_t wall_ms = env_wall_ms(l->env), now_ms = env_now_ms(l->env);
+    if (wall_ms >= c->raised_until_ms) {
+        c->quota_due_ms = 0;
+        return NOMINAL_PERCENT;
+    }
+    if (now_ms >= c->quota_due_ms) {
+        c->quota_shards = shard_quota_raised_share(l->map, stream, &l->settings, wall_ms);
+        c->quota_due_ms = now_ms + QUOTA_CHECK_MS;
+    }
+    return map_scaling_limit_percent(stream, &l->settings, c->quota_shards, wall_ms);
 }
 
 /* On the way to a shard count, a shard may stand for several wanted ones (reshard_steps.h). */
-static uint32_t find_limit_percent(const struct shard *s, const struct map_stream *stream)
+static uint32_t find_limit_percent(struct shard *s, const struct map_stream *stream)
 {
     if (stream->on_demand) {
-        return map_scaling_limit_percent(stream, saves_capacity(s), env_wall_ms(s->lane->env));
+        return find_on_demand_percent(s, stream);
     }
     const struct shard_identity *i = &s->state.identity;
     double width = ldexp((double)(hash_to_position(&i->last) - hash_to_position(&i->first)), -128);
@@ -46,8 +60,9 @@ void shard_capacity_refresh(struct shard *s)
     const struct cluster_map *map = s->lane->map;
     uint64_t version = map != NULL ? map->version : 0;
     if (c->percent != 0 && c->map_version == version &&
-        (c->percent == NOMINAL_PERCENT || !c->on_demand ||
-         env_wall_ms(s->lane->env) < c->raised_until_ms)) {
+        (c->quota_due_ms == 0 || !c->on_demand ||
+         (env_wall_ms(s->lane->env) < c->raised_until_ms &&
+          env_now_ms(s->lane->env) < c->quota_due_ms))) {
         return;
     }
     const struct map_stream *stream =
@@ -55,7 +70,7 @@ void shard_capacity_refresh(struct shard *s)
     c->map_version = version;
     c->on_demand = stream != NULL && stream->on_demand;
     c->raised_until_ms =
-        stream != NULL ? map_scaling_raised_until_ms(stream, saves_capacity(s)) : 0;
+        stream != NULL ? map_scaling_raised_until_ms(stream, &s->lane->settings) : 0;
     c->percent = stream != NULL ? find_limit_percent(s, stream) : NOMINAL_PERCENT;
     const struct settings *set = &s->lane->settings;
     configure_bucket(s, &c->bytes, set->shard_bytes_per_s);

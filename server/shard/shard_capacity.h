@@ -33,6 +33,8 @@ struct shard_capacity {
     uint64_t map_version;
     uint64_t raised_until_ms; /* see map_scaling_raised_until_ms() */
     uint32_t percent;         /* the rates in effect, relative to the settings */
+    uint32_t quota_shards;    /* see shard_quota_raised_share(); valid until `quota_due_ms` */
+    uint64_t quota_due_ms;
 };
 
 /* Returns the time until the write limits admit the put, or 0 if they do now. A put from a Kafka

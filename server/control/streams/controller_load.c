@@ -10,6 +10,7 @@
 #include "server/control/streams/scaling_pause.h"
 #include "server/control/streams/stream_events.h"
 #include "server/control/streams/streams_impl.h"
+#include "server/state/accounts/stream_quota.h"
 
 /* A StreamLoadReply together with the storage that it points to. */
 struct stream_load_reply {
@@ -86,6 +87,13 @@ static void add_history(const struct map_scaling *m, struct stream_load_reply *x
     }
 }
 
+static uint32_t find_limit_percent(const struct controller *c, const struct map_stream *s,
+                                   uint64_t now_ms)
+{
+    uint32_t quota_shards = shard_quota_raised_share(c->map, s, c->settings, now_ms);
+    return map_scaling_limit_percent(s, c->settings, quota_shards, now_ms);
+}
+
 static void add_plan(const struct controller *c, const struct scaling_input *in,
                      const struct scaling_plan *plan, struct stream_load_reply *x)
 {
@@ -99,8 +107,7 @@ static void add_plan(const struct controller *c, const struct scaling_input *in,
     x->reply.needed_shards = plan->needed;
     if (!in->stream->settings.limits_off) {
         x->reply.saved_capacity_s = in->saved_s;
-        x->reply.limit_percent =
-            map_scaling_limit_percent(in->stream, in->saved_s != 0, x->reply.now_ms);
+        x->reply.limit_percent = find_limit_percent(c, in->stream, x->reply.now_ms);
     }
     x->reply.split_middle = scaling_at_middle(c);
     for (unsigned i = 0; i < plan->n_steps; i++) {
@@ -163,7 +170,7 @@ static void reply_with_load(struct call *call, const struct map_stream *s)
     struct scaling_plan plan;
     if (scaling_look(call->c, s, &in, &plan)) {
         add_plan(call->c, &in, &plan, x);
-        if (scaling_pause_describe(&x->pause, s, x->reply.now_ms, &in)) {
+        if (scaling_pause_describe(&x->pause, s, call->c->settings, x->reply.now_ms, &in)) {
             x->reply.pause = &x->pause.message;
             x->reply.paused_until_ms = x->pause.message.until_ms;
         }
@@ -200,9 +207,9 @@ void call_load(struct call *call)
 static void collect_stream_stats(const struct controller *c, const struct map_stream *s,
                                  struct stream_stats *out)
 {
-    uint32_t percent =
-        map_scaling_limit_percent(s, c->settings->saved_capacity_s != 0, env_wall_ms(c->o.env));
-    bool is_paused = s->on_demand && env_wall_ms(c->o.env) < map_scaling_pause_end_ms(s);
+    uint64_t now_ms = env_wall_ms(c->o.env);
+    uint32_t percent = find_limit_percent(c, s, now_ms);
+    bool is_paused = s->on_demand && now_ms < map_scaling_pause_end_ms(s, c->settings);
     out->on_demand = s->on_demand;
     out->open = s->n_open;
     out->max_shards = map_scaling_limits(s->scaling).max_shards;

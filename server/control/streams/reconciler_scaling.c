@@ -120,7 +120,7 @@ static void collect_input(struct controller *c, const struct map_stream *s,
                                  .shards_max = STREAM_SHARDS_MAX,
                                  .max_shards = map_scaling_limits(s->scaling).max_shards,
                                  .period_ms = map_scaling_limits(s->scaling).period_ms,
-                                 .splits_paused = now < map_scaling_pause_end_ms(s),
+                                 .splits_paused = now < map_scaling_pause_end_ms(s, c->settings),
                                  .merges_paused = now < use_notice_write_pause_end_ms(s, false)};
 }
 
@@ -139,7 +139,8 @@ static void compute_plan(struct controller *c, struct scaling_input *in, struct 
         in->shards_max = get_shard_limit(c, s);
         scaling_plan(in, plan);
     }
-    if (warm_up_must_wait(s, controller_time(c)) && plan->move.reason != SCALING_MAXIMUM) {
+    if (warm_up_must_wait(s, c->settings, controller_time(c)) &&
+        plan->move.reason != SCALING_MAXIMUM) {
         plan->n_steps = 0; /* a paused stream has no other steps */
     }
 }
@@ -247,7 +248,7 @@ static void warn_if_paused(struct controller *c, const struct scaling_input *in)
     struct stream_events *x = stream_events_get_or_create(&c->rec.events, in->stream);
     struct scaling_pause pause;
     if (controller_now(c) < x->next_pause_warning_ms ||
-        !scaling_pause_describe(&pause, in->stream, controller_time(c), in) ||
+        !scaling_pause_describe(&pause, in->stream, c->settings, controller_time(c), in) ||
         pause.message.overloaded_shards == 0) {
         return;
     }

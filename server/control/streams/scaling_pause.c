@@ -62,16 +62,17 @@ static void write_remedy(struct scaling_pause *p, const struct map_stream *s,
                            : "' or set --kafka-splits automatic; both move keys");
 }
 
-bool scaling_pause_describe(struct scaling_pause *out, const struct map_stream *s, uint64_t now_ms,
+bool scaling_pause_describe(struct scaling_pause *out, const struct map_stream *s,
+                            const struct settings *settings, uint64_t now_ms,
                             const struct scaling_input *load)
 {
-    if (!s->on_demand || now_ms >= map_scaling_pause_end_ms(s)) {
+    if (!s->on_demand || now_ms >= map_scaling_pause_end_ms(s, settings)) {
         return false;
     }
     Sluice__ScalingPause *m = &out->message;
     sluice__scaling_pause__init(m);
-    m->until_ms = map_scaling_pause_end_ms(s);
-    m->keyed_writes = now_ms < s->scaling_paused_until_ms;
+    m->until_ms = map_scaling_pause_end_ms(s, settings);
+    m->keyed_writes = now_ms < map_scaling_keyed_pause_end_ms(s, settings);
     m->reads = now_ms < map_scaling_read_pause_end_ms(s->scaling);
     m->cause = (char *)(!m->reads          ? "Kafka writes with keys"
                         : !m->keyed_writes ? "Kafka reads"

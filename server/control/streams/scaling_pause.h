@@ -13,7 +13,8 @@ struct scaling_pause {
 
 /* Describes the stream's pause. `load` may be NULL, and makes the remedy specific. Returns false if
  * the stream is not paused. */
-bool scaling_pause_describe(struct scaling_pause *out, const struct map_stream *s, uint64_t now_ms,
+bool scaling_pause_describe(struct scaling_pause *out, const struct map_stream *s,
+                            const struct settings *settings, uint64_t now_ms,
                             const struct scaling_input *load);
 /* Returns true if the shard of a paused stream stays above the nominal limits, and more shards
  * could share its load. */

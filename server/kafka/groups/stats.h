@@ -6,6 +6,8 @@
 
 struct lane;
 
+enum { KAFKA_SAMPLE_PAUSED_MAX = 8 };
+
 struct kafka_group_sample {
     char label[2 * KAFKA_GROUP_NAME_MAX + 1]; /* the name, escaped for Prometheus */
     char account[16];
@@ -14,6 +16,10 @@ struct kafka_group_sample {
     bool lag_known; /* of every partition, or the lag of the others is above 0 */
     uint64_t unknown_partitions;
     uint64_t records_behind, millis_behind, records_undecided;
+    uint64_t retention_permille; /* highest age of a waiting record, relative to its retention */
+    /* The first on-demand streams whose scaling the group's offsets pause. */
+    char paused[KAFKA_SAMPLE_PAUSED_MAX][NAME_MAX_LEN + 1];
+    size_t n_paused;
 };
 
 struct kafka_group_stats {

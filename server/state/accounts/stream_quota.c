@@ -86,6 +86,9 @@ struct quota_view {
     struct map_stream *const *of_machine;
     const struct cluster_map *of_map;
     const char *replaced; /* the name of a stream that does not count, or NULL */
+    /* If this is set, what is available is divided among the streams with raised limits. */
+    const struct settings *settings;
+    uint64_t now_ms;
 };
 
 static const struct map_stream *get_stream(const struct quota_view *v, unsigned i)
@@ -97,7 +100,7 @@ static const struct map_stream *get_stream(const struct quota_view *v, unsigned 
 static uint64_t count_available(const struct quota_view *v, struct quota_subject who,
                                 uint64_t wanted, char err[ERR_MAX])
 {
-    uint64_t limit = quota_state_effective(v->access, who).of[QUOTA_SHARDS], used = 0;
+    uint64_t limit = quota_state_effective(v->access, who).of[QUOTA_SHARDS], used = 0, raised = 0;
     if (limit == 0) {
         return UINT64_MAX;
     }
@@ -109,6 +112,8 @@ static uint64_t count_available(const struct quota_view *v, struct quota_subject
         if ((!of_user || strcmp(s->creator, who.user) == 0) &&
             (v->replaced == NULL || strcmp(s->name, v->replaced) != 0)) {
             used += stream_quota_shards(s);
+            raised +=
+                v->settings != NULL && v->now_ms < map_scaling_raised_until_ms(s, v->settings);
         }
     }
     uint64_t available = limit - min_u64(used, limit);
@@ -119,7 +124,7 @@ static uint64_t count_available(const struct quota_view *v, struct quota_subject
                 of_user ? "user" : "account", of_user ? who.user : who.account, limit, used,
                 wanted);
     }
-    return available;
+    return available / max_u64(raised, 1);
 }
 
 static uint64_t count_available_to_both(const struct quota_view *v, const char *account,
@@ -143,6 +148,19 @@ bool shard_quota_fits(const struct cluster_map *map, const char *account, const 
 {
     const struct quota_view v = {map->access, map->n_streams, .of_map = map};
     return count_available_to_both(&v, account, creator, wanted, err) >= wanted;
+}
+
+uint32_t shard_quota_raised_share(const struct cluster_map *map, const struct map_stream *s,
+                                  const struct settings *settings, uint64_t now_ms)
+{
+    if (now_ms >= map_scaling_raised_until_ms(s, settings)) {
+        return s->n_open;
+    }
+    char unused[ERR_MAX];
+    const struct quota_view v = {map->access, map->n_streams, .of_map = map, .settings = settings,
+                                 .now_ms = now_ms};
+    uint64_t more = count_available_to_both(&v, s->account, s->creator, 0, unused);
+    return (uint32_t)(s->n_open + min_u64(more, STREAM_SHARDS_MAX));
 }
 
 static bool admits(const struct controller_machine *m, const char *account, const char *creator,

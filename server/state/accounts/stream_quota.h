@@ -32,6 +32,10 @@ uint64_t shard_quota_available(const struct controller_machine *m, const char *a
 /* Predicts from a map whether `wanted` more shards are admitted. Fills `err` if not. */
 bool shard_quota_fits(const struct cluster_map *map, const char *account, const char *creator,
                       uint64_t wanted, char err[ERR_MAX]);
+/* Returns for how many shards an on-demand stream with raised limits may use capacity. All such
+ * streams of a creator or an account get equal parts of what its quota has left. */
+uint32_t shard_quota_raised_share(const struct cluster_map *map, const struct map_stream *s,
+                                  const struct settings *settings, uint64_t now_ms);
 /* Returns false and fills `err` if the entry would add shards above a quota. */
 bool shard_quota_admits(const struct controller_machine *m, const struct controller_entry *e,
                         char err[ERR_MAX]);

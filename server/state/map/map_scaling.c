@@ -5,6 +5,8 @@
 #include <string.h>
 
 #include "proto/base.h"
+#include "proto/retention.h"
+#include "server/settings.h"
 #include "server/state/controller_entry.h"
 
 enum { HAS_LIMITS = 128, HAS_READERS = 64 };
@@ -133,28 +135,45 @@ void map_scaling_ignore_readers(struct map_scaling **s, bool ignores)
     copy_for_write(s)->limits.ignores_readers = ignores;
 }
 
-uint64_t map_scaling_pause_end_ms(const struct map_stream *s)
+uint64_t map_scaling_keyed_pause_end_ms(const struct map_stream *s, const struct settings *set)
 {
-    return max_u64(s->scaling_paused_until_ms, map_scaling_read_pause_end_ms(s->scaling));
+    uint64_t until_ms = s->scaling_paused_until_ms, retention_ms = map_stream_retention_ms(s);
+    if (until_ms == 0 || map_scaling_limits(s->scaling).ignores_readers) {
+        return until_ms;
+    }
+    return retention_ms < RETENTION_FOREVER_MS
+               ? until_ms + retention_ms / max_u64(set->time_scale, 1)
+               : SCALING_PAUSE_FOREVER_MS;
 }
 
-uint64_t map_scaling_raised_until_ms(const struct map_stream *s, bool saves)
+uint64_t map_scaling_pause_end_ms(const struct map_stream *s, const struct settings *set)
+{
+    if (s->settings.cleanup != CLEANUP_DELETE) {
+        return SCALING_PAUSE_FOREVER_MS;
+    }
+    return max_u64(map_scaling_keyed_pause_end_ms(s, set),
+                   map_scaling_read_pause_end_ms(s->scaling));
+}
+
+uint64_t map_scaling_raised_until_ms(const struct map_stream *s, const struct settings *set)
 {
     const struct map_scaling *m = s->scaling;
     uint64_t refreshed_ms =
-        saves && m != NULL && m->n_decisions > 0
+        set->saved_capacity_s != 0 && m != NULL && m->n_decisions > 0
             ? min_u64(m->split_ms + KAFKA_REFRESH_MS, m->limits.merges_paused_until_ms)
             : 0;
-    return s->on_demand ? max_u64(map_scaling_pause_end_ms(s), refreshed_ms) : 0;
+    return s->on_demand ? max_u64(map_scaling_pause_end_ms(s, set), refreshed_ms) : 0;
 }
 
-uint32_t map_scaling_limit_percent(const struct map_stream *s, bool saves, uint64_t now_ms)
+uint32_t map_scaling_limit_percent(const struct map_stream *s, const struct settings *set,
+                                   uint32_t quota_shards, uint64_t now_ms)
 {
-    if (now_ms >= map_scaling_raised_until_ms(s, saves) || s->n_open == 0) {
+    if (now_ms >= map_scaling_raised_until_ms(s, set) || s->n_open == 0) {
         return 100;
     }
     uint32_t max = map_scaling_limits(s->scaling).max_shards;
-    return (uint32_t)max_u64(100, 100ull * (max != 0 ? max : STREAM_SHARDS_MAX) / s->n_open);
+    uint64_t shards = min_u64(max != 0 ? max : STREAM_SHARDS_MAX, quota_shards);
+    return (uint32_t)max_u64(100, 100 * shards / s->n_open);
 }
 
 void map_scaling_encode(const struct map_scaling *s, struct out_buffer *out)

@@ -92,17 +92,24 @@ static inline uint64_t map_scaling_read_pause_end_ms(const struct map_scaling *s
     return s != NULL && !s->limits.ignores_readers ? s->limits.read_until_ms : 0;
 }
 
+#define SCALING_PAUSE_FOREVER_MS UINT64_C(253402300799000) /* the end of the year 9999 */
+
 struct map_stream;
-/* Returns the time until which Kafka's readers or keyed writes pause automatic splits and merges,
- * or 0. */
-uint64_t map_scaling_pause_end_ms(const struct map_stream *s);
+struct settings;
+/* Returns the time until which Kafka's keyed writes pause automatic splits and merges, or 0. That
+ * is as long as their records are retained, unless the option kafka-splits is automatic. */
+uint64_t map_scaling_keyed_pause_end_ms(const struct map_stream *s, const struct settings *set);
+/* Returns the time until which compaction, Kafka's readers or keyed writes pause automatic splits
+ * and merges, or 0. */
+uint64_t map_scaling_pause_end_ms(const struct map_stream *s, const struct settings *set);
 /* Returns the time until which splits cannot relieve an on-demand stream, or 0. That is the end of
  * the pause. Other Kafka producers find new partitions only after minutes, for which a cluster that
- * `saves` capacity makes up. */
-uint64_t map_scaling_raised_until_ms(const struct map_stream *s, bool saves);
+ * saves capacity makes up. */
+uint64_t map_scaling_raised_until_ms(const struct map_stream *s, const struct settings *set);
 /* Returns the limits of the stream's shards as a percentage of the cluster's. Until that time, the
- * open shards share the capacity of the stream's maximum. */
-uint32_t map_scaling_limit_percent(const struct map_stream *s, bool saves, uint64_t now_ms);
+ * open shards share the capacity of the stream's maximum, or of `quota_shards` if that is lower. */
+uint32_t map_scaling_limit_percent(const struct map_stream *s, const struct settings *set,
+                                   uint32_t quota_shards, uint64_t now_ms);
 
 void map_scaling_encode(const struct map_scaling *s, struct out_buffer *out);
 struct map_scaling *map_scaling_decode(struct cursor *c); /* errors are recorded in the cursor */

@@ -11,10 +11,11 @@ enum { WARM_UP_GAP_MS = 30000 }; /* longest time before each split; it covers a 
 
 /* Returns true if missing warm throughput must wait for the end of the pause. From feature level
  * 16, a request for more warm throughput also sets split_ms. */
-static inline bool warm_up_must_wait(const struct map_stream *s, uint64_t now_ms)
+static inline bool warm_up_must_wait(const struct map_stream *s, const struct settings *settings,
+                                     uint64_t now_ms)
 {
     uint64_t split_ms = s->scaling != NULL ? s->scaling->split_ms : 0;
-    return now_ms < map_scaling_pause_end_ms(s) && now_ms >= split_ms + WARM_UP_GAP_MS;
+    return now_ms < map_scaling_pause_end_ms(s, settings) && now_ms >= split_ms + WARM_UP_GAP_MS;
 }
 
 #endif

@@ -177,9 +177,11 @@ STORY(a_split_raises_the_limits_while_producers_find_its_partition)
     run_ms(w, 10000);
     const struct map_stream *s = current_stream(w);
     uint64_t split_ms = s->scaling->split_ms;
-    CHECK(s->n_open == 4 && map_scaling_limit_percent(s, true, split_ms + 299999) == 300);
-    CHECK(map_scaling_limit_percent(s, true, split_ms + 300000) == 100);
-    CHECK(map_scaling_limit_percent(s, false, split_ms) == 100);
+    const struct settings saving = {.saved_capacity_s = 300}, strict = {0};
+    CHECK(s->n_open == 4);
+    CHECK(map_scaling_limit_percent(s, &saving, UINT32_MAX, split_ms + 299999) == 300);
+    CHECK(map_scaling_limit_percent(s, &saving, UINT32_MAX, split_ms + 300000) == 100);
+    CHECK(map_scaling_limit_percent(s, &strict, UINT32_MAX, split_ms) == 100);
     CHECK(produce(c, b)->error_code == 0);
     w->group = s->open[0]->group;
     CHECK(shard_on(w, leader(w))->capacity.bytes.rate == 3ull * UNIT);

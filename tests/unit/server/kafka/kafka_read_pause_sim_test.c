@@ -31,9 +31,16 @@ static bool is_unchanged(struct world *w)
     return leaders_stream(w)->n_shards == 1 && leaders_stream(w)->n_reshards == 0;
 }
 
+static const struct settings scaled = {.time_scale = TIME_SCALE};
+
+static uint64_t pause_end_ms(struct world *w)
+{
+    return map_scaling_pause_end_ms(leaders_stream(w), &scaled);
+}
+
 static uint32_t limit_percent(struct world *w)
 {
-    return map_scaling_limit_percent(leaders_stream(w), false, env_wall_ms(w->env));
+    return map_scaling_limit_percent(leaders_stream(w), &scaled, UINT32_MAX, env_wall_ms(w->env));
 }
 
 /* Makes the stream on-demand. Without a pause, it then grows from one shard to four. */
@@ -89,7 +96,7 @@ STORY(a_session_whose_partitions_are_all_parked_keeps_counting)
     uint64_t version = w->nodes[0].node->map->version;
     for (uint64_t end = now_ms(w) + 3ull * PAUSE_MS; now_ms(w) < end;) {
         CHECK(session_poll(s) == 0 && is_unchanged(w) && limit_percent(w) == 600);
-        CHECK(map_scaling_pause_end_ms(leaders_stream(w)) + 2000 >= env_wall_ms(w->env) + PAUSE_MS);
+        CHECK(pause_end_ms(w) + 2000 >= env_wall_ms(w->env) + PAUSE_MS);
     }
     CHECK(w->nodes[0].node->map->version - version <= 3 * PAUSE_MS / MARGIN_MS + 1);
     run_ms(w, PAUSE_MS + MARGIN_MS + SPLIT_MS);
@@ -104,7 +111,7 @@ STORY(reads_of_a_topic_with_fixed_partitions_are_not_recorded)
     m.distribution = SLUICE__STREAM_UPDATE__DISTRIBUTION__KAFKA;
     change_stream(w, FRAME_STREAM_UPDATE, &m);
     keep_reading(w, c, 3000);
-    CHECK(map_scaling_pause_end_ms(leaders_stream(w)) == 0);
+    CHECK(pause_end_ms(w) == 0);
 }
 
 STORY(a_fetch_does_not_wait_for_the_controller)
