@@ -118,7 +118,8 @@ enum sluice_error {
     X(NODES_ONLY, 9, REFUSED, "The node accepts this request only from nodes, or does not know it.") \
     X(FOUND_AT_RESTORE, 10, OK, "In a store's description: a restore found this damage.") \
     X(LOSSES_UNKNOWN, 11, OK, "In a store's description: only this node knows a restore's losses.") \
-    X(METADATA_FULL, 12, LIMIT, "The cluster's space for tags, policies and columns is used up.")
+    X(METADATA_FULL, 12, LIMIT, "The cluster's space for tags, policies and columns is used up.") \
+    X(LOSS, 13, REFUSED, "The change would cause a loss that it does not name. `force` accepts that.")
 
 enum sluice_reason {
     SLUICE_REASON_NONE = 0, /* there is no error, or it did not come from a node */

@@ -152,9 +152,9 @@ struct request {
         struct promising promise;
         struct { uint64_t offset, state_bytes; } trim;
         struct { struct group_propose propose; uint64_t offset, group;
-                 bool to_end, compacted, past_end; } cut;
+                 bool to_end, compacted, past_end, force; } cut;
         struct { uint32_t partition; uint64_t offset, limit, group; int64_t time_ms;
-                 uint64_t claim_bytes; } compaction;
+                 uint64_t claim_bytes; bool force; } compaction;
         struct { struct work_taker it; struct iovec answer; } taker;
         struct iovec answer;      /* INVOKE, STATEMENT */
     } u;
