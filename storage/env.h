@@ -185,6 +185,7 @@ struct env_layer {
     void (*close)(struct env_conn *c);
     size_t (*unacked)(const struct env_conn *c); /* NULL: 0 */
     void (*limit_input)(struct env_conn *c, int bytes); /* may be NULL */
+    int64_t (*peer_user)(const struct env_conn *c);     /* may be NULL */
 };
 
 typedef void (*env_write_cb)(struct env_write *w);
@@ -283,6 +284,7 @@ struct env_ops {
     /* Returns false unless the page cache has all n bytes. NULL: there is no page cache. */
     bool (*file_read_cached)(struct env *, struct env_file *, void *buf, size_t n, uint64_t pos);
     void (*conn_limit_input)(struct env_conn *, int bytes); /* may be NULL */
+    int64_t (*conn_peer_user)(const struct env_conn *);     /* may be NULL */
 };
 
 /* Who watches the places of env_points.h. `passed` runs at each passage, on whatever thread that is. */
@@ -499,6 +501,14 @@ static inline void env_conn_limit_input(struct env_conn *c, int bytes)
     }
 }
 static inline void env_conn_peer(const struct env_conn *c, char *buf, size_t n) { (c->layer != NULL ? c->layer->peer : c->env->ops->conn_peer)(c, buf, n); } /* "host:port" */
+/* Returns the ID of the local user at the other end. Returns -ENOENT if no process of this machine
+ * has that end open, and another negative errno if the system cannot look it up. */
+static inline int64_t env_conn_peer_user(const struct env_conn *c)
+{
+    int64_t (*peer_user)(const struct env_conn *) =
+        c->layer != NULL ? c->layer->peer_user : c->env->ops->conn_peer_user;
+    return peer_user != NULL ? peer_user(c) : -ENOSYS;
+}
 /* While it connects: when the addresses of its host were known; 0: they are still looked up. */
 static inline uint64_t env_conn_found_ns(const struct env_conn *c) { return (c->layer != NULL ? c->layer->found : c->env->ops->conn_found)(c); }
 /* What is left of the patience with a connection that was begun at since_ns; 0: it takes too long. The look-up of a name has that time for itself, and then the connection has it anew. */
