@@ -143,7 +143,8 @@
       "records of those streams are stored and replicated unencrypted.") \
     X(TEXT, vault, "vault", "file", 0, 0, NODE, \
       "How to protect the vault, the file that gives this node access to the cluster's keys: " \
-      "file (file permissions only), passphrase, pkcs11:URI (a PKCS#11 token) or " \
+      "file (file permissions only), passphrase, passphrase-if-new (an existing vault of the " \
+      "type file stays as it is), pkcs11:URI (a PKCS#11 token) or " \
       "http(s)://HOST:PORT/KEY (an external KMS).") \
     X(TEXT, vault_file, "vault-file", "", 0, 0, NODE, \
       "Path of the vault file. If empty, DATA/vault is used. Keep the vault on another disk so " \

@@ -5,6 +5,7 @@
 #include "proto/base.h"
 #include "proto/error.h"
 #include "server/keys/secret.h"
+#include "server/keys/vault_file.h"
 #include "server/keys/vault_impl.h"
 
 static struct vault_secret *read_secret(struct env *env, const char *path, char err[VAULT_TEXT])
@@ -34,9 +35,25 @@ static struct vault_secret *read_secret(struct env *env, const char *path, char 
     return NULL;
 }
 
+/* Returns true if the node has a vault of the type `file`. The caller that opens the vault reports
+ * a file that cannot be read. */
+static bool has_plain_vault(struct env *env, const struct settings *s)
+{
+    char in_data[SETTING_MAX + sizeof "/vault"], ignored[VAULT_TEXT];
+    snprintf(in_data, sizeof in_data, "%s/vault", s->data);
+    const char *path = s->vault_file[0] != '\0' ? s->vault_file : in_data;
+    struct vault_file *f = secret_alloc(sizeof *f);
+    bool is_plain =
+        vault_file_load(env, path, f, ignored) == 0 && f->n > 0 && f->provider == VAULT_BY_FILE;
+    secret_free(f);
+    return is_plain;
+}
+
 int vault_provider_make(struct env *env, const struct settings *s, struct vault_provider **out, char err[VAULT_TEXT])
 {
-    bool file = strcmp(s->vault, "file") == 0, passphrase = strcmp(s->vault, "passphrase") == 0, token = strncmp(s->vault, "pkcs11:", 7) == 0;
+    bool if_new = strcmp(s->vault, "passphrase-if-new") == 0;
+    bool passphrase = if_new || strcmp(s->vault, "passphrase") == 0;
+    bool file = strcmp(s->vault, "file") == 0, token = strncmp(s->vault, "pkcs11:", 7) == 0;
     if (!file && !passphrase && !token && strncmp(s->vault, "http://", 7) != 0 && strncmp(s->vault, "https://", 8) != 0) {
         snprintf(err, VAULT_TEXT, "setting vault: \"%.80s\" is neither file, passphrase, pkcs11:URI nor http(s)://HOST:PORT/KEY", s->vault);
         return SLUICE_E_INVALID;
@@ -45,7 +62,7 @@ int vault_provider_make(struct env *env, const struct settings *s, struct vault_
         snprintf(err, VAULT_TEXT, "setting vault-secret: vault = file does not use a secret");
         return SLUICE_E_INVALID;
     }
-    if (file) {
+    if (file || (if_new && has_plain_vault(env, s))) {
         *out = vault_make_file();
         return 0;
     }
