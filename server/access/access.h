@@ -59,6 +59,12 @@ int access_by_name(const struct access *a, const char *account, const char *user
 /* Is the caller still who he was: user and access key exist and are enabled? Connections ask again with each new access. Always true for others than CALLER_USER. */
 bool access_still(const struct access *a, const struct caller *caller);
 
+/* How the policy of a KMS key counts. */
+enum key_rule {
+    KEY_RULE_BY_SETTING, /* strict_keys decides, and kms:PutKeyPolicy can always replace it */
+    KEY_RULE_ENFORCED,   /* it must allow, but the account's administrators can replace it */
+    KEY_RULE_EXACT       /* it must allow, without that exception */
+};
 struct access_question {
     const struct caller *caller;
     const char *action;                  /* "kinesis:PutRecords", "kms:Decrypt", "iam:CreateUser", "sluice:ChangeNode" */
@@ -70,6 +76,7 @@ struct access_question {
     uint64_t now_ms;
     const struct policy *trust;          /* for sts:AssumeRole: the role's trust policy */
     unsigned kafka_operation;            /* see kafka_target_translate(); usually 0 */
+    enum key_rule key_rule;              /* job_tags_allows() sets it by the feature level */
 };
 /* 0, or DENIED with the reason in AWS's words. *lasting (may be NULL): the same question gets the same answer until access or the resource's policy changes. why may be NULL.
  * CALLER_ANYONE and CALLER_NODE may do everything, CALLER_NOBODY nothing. */
