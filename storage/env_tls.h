@@ -55,12 +55,12 @@ int tls_context_open(struct env *env, struct tls_context **out, const struct tls
 /* Tells whether files have changed: SHA-256 of what they hold. NULL and "" are skipped; one that cannot be read counts as another content. Blocks. */
 void tls_files_digest(struct env *env, const char *const *paths, unsigned n, uint8_t out[32]);
 /* Returns 0 if a file of CA certificates can be read with all its revocation lists, and otherwise
- * -errno with the reason. tls_context_open() accepts some files that fail this check. Blocks. */
+ * -errno with the reason. tls_context_open() accepts a file of users or subjects with an unusable
+ * list, but then rejects all of its certificates. Blocks. */
 int tls_check_ca_file(struct env *env, const char *path, char err[256]);
 struct tls_context *tls_context_ref(struct tls_context *c); /* any thread */
 void tls_context_unref(struct tls_context *c);              /* any thread; NULL is nothing */
 /* Connections that are opened from now on have the certificate, key and authorities of `newer`; those that are open keep theirs, but are judged by the new authorities and lists (tls_still()). Any thread; newer stays the caller's. */
-/* If a file of `newer` had an unreadable revocation list, that file's earlier lists still apply. */
 void tls_context_renew(struct tls_context *c, struct tls_context *newer);
 /* While env's wall clock is corrected, makes c validate certificates by its current reading instead
  * of the system clock. Call it regularly. Any thread; c may be NULL. */

@@ -209,7 +209,8 @@ static void report_revocation_lists(struct node_tls *t)
     memcpy(t->list_error, t->seen_list_error, ERR_MAX);
     if (is_new && t->list_error[0] != '\0') {
         log_error(&t->node->shared.log,
-                  "cannot read all revocation lists, so revoked certificates may be accepted",
+                  "cannot read all revocation lists, so the file's client certificates are "
+                  "rejected, or the nodes' previous CA file stays in use",
                   "reason=\"%s\" todo=\"repair the file\"", t->list_error);
     }
 }

@@ -135,17 +135,24 @@ static int use_key(struct env *env, SSL_CTX *ctx, const char *path, char err[256
     return rc;
 }
 
-/* Certificates and revocation lists, in any order. */
-static int read_authorities(struct env *env, X509_STORE *store, const char *path,
-                            struct tls_ca_damage *damage, char err[256])
+/* Returns why a revocation list in the store's file cannot be applied, or NULL. Such a list could
+ * be that of any CA in the file, so none of them is trusted. */
+static const char *get_list_error(const X509_STORE *store)
 {
+    return X509_STORE_get_ex_data(store, 0);
+}
+
+/* Certificates and revocation lists, in any order. */
+static int read_authorities(struct env *env, X509_STORE *store, const char *path, char err[256])
+{
+    struct tls_ca_damage damage;
     int rc;
     BIO *bio = read_pem(env, path, &rc, err);
     if (rc != 0) {
         return rc;
     }
     unsigned n = 0, lists = 0;
-    STACK_OF(X509_INFO) *all = tls_parse_ca_file(bio, damage);
+    STACK_OF(X509_INFO) *all = tls_parse_ca_file(bio, &damage);
     BIO_free(bio);
     if (all == NULL) {
         return refuse_file(err, path, "cannot read the CA certificates or revocation lists");
@@ -162,34 +169,21 @@ static int read_authorities(struct env *env, X509_STORE *store, const char *path
     if (lists > 0) {
         X509_STORE_set_flags(store, X509_V_FLAG_CRL_CHECK | X509_V_FLAG_CRL_CHECK_ALL); /* authorities between can be revoked, too */
     }
+    const char *reason = tls_describe_ca_damage(damage);
+    reason = reason != NULL ? reason : tls_describe_unusable_list(store);
+    sluice_assert(X509_STORE_set_ex_data(store, 0, (void *)(uintptr_t)reason) == 1);
     ERR_clear_error();
     return 0;
 }
 
 int tls_check_ca_file(struct env *env, const char *path, char err[256])
 {
-    struct tls_ca_damage damage = {0};
     X509_STORE *store = X509_STORE_new();
     sluice_assert(store != NULL);
-    int rc = read_authorities(env, store, path, &damage, err);
-    const char *reason = tls_describe_ca_damage(damage);
-    reason = reason != NULL ? reason : tls_describe_unusable_list(store);
+    int rc = read_authorities(env, store, path, err);
+    const char *reason = get_list_error(store);
     X509_STORE_free(store);
     return rc == 0 && reason != NULL ? refuse_file(err, path, reason) : rc;
-}
-
-/* Adds the revocation lists of `from`, which may be in use, to `to`. */
-static void copy_revocation_lists(X509_STORE *from, X509_STORE *to)
-{
-    X509_STORE_lock(from);
-    STACK_OF(X509_OBJECT) *all = X509_STORE_get0_objects(from);
-    for (int i = 0; i < sk_X509_OBJECT_num(all); i++) {
-        X509_CRL *list = X509_OBJECT_get0_X509_CRL(sk_X509_OBJECT_value(all, i));
-        if (list != NULL && X509_STORE_add_crl(to, list) == 1) {
-            X509_STORE_set_flags(to, X509_V_FLAG_CRL_CHECK | X509_V_FLAG_CRL_CHECK_ALL);
-        }
-    }
-    X509_STORE_unlock(from);
 }
 
 /* ---- who is believed ---- */
@@ -379,6 +373,10 @@ static int judge_peer(struct tls *t, SSL_CTX *ctx, const struct tls_peer *who, X
     }
     if (error != X509_V_OK) {
         snprintf(t->error, sizeof t->error, "the certificate of %s: %s", name, X509_verify_cert_error_string(error));
+    } else if (get_list_error(store) != NULL) {
+        snprintf(t->error, sizeof t->error,
+                 "the certificate of %.80s: its CA's file has an unusable revocation list", name);
+        error = X509_V_ERR_CERT_REVOKED;
     }
     return error;
 }
@@ -509,21 +507,19 @@ static int use_authorities(struct env *env, struct tls_context *c, const struct 
                            char err[256])
 {
     SSL_CTX *ctx = c->ctx;
-    struct tls_ca_damage damage = {0};
     if (o->system && SSL_CTX_set_default_verify_paths(ctx) != 1) {
         return tls_refuse(err, "cannot read the system's CA certificates");
     }
     X509_STORE *store = SSL_CTX_get_cert_store(ctx);
-    int rc = o->system ? 0 : read_authorities(env, store, o->authorities, &damage, err);
-    c->authorities_damaged = tls_describe_ca_damage(damage) != NULL;
-    if (rc == 0 && o->subjects && damage.pem_list) { /* no release has accepted such a file */
-        rc = refuse_file(err, o->authorities, tls_describe_ca_damage(damage));
+    int rc = o->system ? 0 : read_authorities(env, store, o->authorities, err);
+    /* Rejecting all nodes would stop a cluster, so a running node keeps its previous file. */
+    if (rc == 0 && !o->subjects && get_list_error(store) != NULL) {
+        rc = refuse_file(err, o->authorities, get_list_error(store));
     }
     if (rc == 0 && o->users != NULL && o->users[0] != '\0') {
         X509_STORE *users = X509_STORE_new();
         rc = users == NULL ? tls_refuse(err, "out of memory")
-                           : read_authorities(env, users, o->users, &damage, err);
-        c->users_damaged = tls_describe_ca_damage(damage) != NULL;
+                           : read_authorities(env, users, o->users, err);
         if (rc == 0) {
             SSL_CTX_set1_verify_cert_store(ctx, users);
         }
@@ -589,15 +585,6 @@ void tls_context_renew(struct tls_context *c, struct tls_context *newer)
     SSL_CTX_up_ref(newer->ctx);
     CRYPTO_THREAD_write_lock(c->lock);
     SSL_CTX *old = c->ctx;
-    X509_STORE *old_users = NULL, *new_users = NULL;
-    SSL_CTX_get0_verify_cert_store(old, &old_users);
-    SSL_CTX_get0_verify_cert_store(newer->ctx, &new_users);
-    if (newer->authorities_damaged) {
-        copy_revocation_lists(SSL_CTX_get_cert_store(old), SSL_CTX_get_cert_store(newer->ctx));
-    }
-    if (newer->users_damaged && old_users != NULL) {
-        copy_revocation_lists(old_users, new_users);
-    }
     c->ctx = newer->ctx;
     __atomic_add_fetch(&c->renewed, 1, __ATOMIC_RELEASE);
     CRYPTO_THREAD_unlock(c->lock);

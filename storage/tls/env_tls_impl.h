@@ -16,7 +16,6 @@ struct tls_context {
     void (*broken)(struct env_conn *c, const char *why);
     uint64_t key_bytes;
     bool strangers, subjects;
-    bool authorities_damaged, users_damaged; /* when it was opened, that file had an unreadable list */
     unsigned renewed;    /* atomic: how often */
     uint64_t now_ms;     /* atomic; from tls_context_correct_time(); 0: the system clock applies */
 };

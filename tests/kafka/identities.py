@@ -300,7 +300,7 @@ def revocation_lists() -> None:
         check(f"{form}: the file is reloaded", logs_at_reload(data, "certificate reloaded"))
         equal("and the list applies", [accepts(path) for path in paths], [False, True, True])
     check("a damaged list is reported", logs_at_reload(b" " + base[:-60].encode(), "is damaged"))
-    check("and the old lists still apply", not accepts(paths[0]))
+    equal("and the CA is rejected", [accepts(path) for path in paths], [False] * 3)
     trust(root + textwrap.indent(base, "# ") + 2 * revoke("two", "root"))
     check("comments and duplicates are ignored", until(10, lambda: accepts(paths[0])))
 

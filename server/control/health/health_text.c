@@ -93,8 +93,8 @@ static const struct {
     [HEALTH_DUPLICATE] = {"A second process with an empty disk waits to replace $N.",
                           "If its node ID is a mistake, stop it. Otherwise stop the old process."},
     [HEALTH_REVOCATIONS_UNREADABLE] =
-        {"$N cannot apply all revocation lists, and may accept revoked certificates or reject "
-         "valid ones.",
+        {"$N cannot apply all revocation lists, and therefore rejects the certificates of that "
+         "client CA, or keeps the nodes' previous CA file.",
          "Repair the CA file that the node's log names. The node then reloads it. Until then, the "
          "node may be unable to restart."},
     [HEALTH_NODE_QUORUM] = {"$G would not survive the loss of one node ($n).",

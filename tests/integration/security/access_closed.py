@@ -133,20 +133,36 @@ def revocation_lists():
         install(authority + unusable)
         check(f"cluster check reports: {reason}", until(20, is_reported))
         check("and the log has the reason", reason in log.read_text()[seen:])
+        equal("and the CA's certificates are rejected", admitted(), [])
 
     for form, damaged in ("DER", der[0][:-9]), ("PEM", b"\n " + lists[0][:-60].encode()):
         install(original + der[0])
         check("a repair ends the finding", until(20, lambda: not is_reported()))
+        equal("and admits those that are not revoked", admitted(), ["two", "three"])
         install(original + der[1] + damaged)
-        equal(f"truncated {form}: the earlier and the new list apply", admitted(), ["three"])
+        equal(f"truncated {form}: the CA's certificates are rejected", admitted(), [])
         check("cluster check reports it", until(20, is_reported))
     check("the log names the file", f'reason="{trusted}: a revocation list' in log.read_text())
     equal("cert revoke keeps it", sluice.run("cert", "revoke", certs, certs / "user-one.pem")[0], 1)
     for verb in "stop", "start":
         subprocess.run([CLUSTER_TOOL, verb, "1", "--dir", CLUSTER], check=True)
     check("a node starts with the file, and reports it", until(30, is_reported))
-    check("it applies the readable list", "two" not in admitted())
+    equal("it rejects the CA's certificates", admitted(), [])
     install(original)
+
+    nodes = (certs / "ca.pem").read_bytes()
+    (copy / "damaged.pem").write_bytes(nodes + der[0][:-9])
+    status, output = sluice.run("--ca", copy / "damaged.pem", "stream", "list")
+    check("a client refuses such a file", status != 0 and "revocation list" in output, output)
+    check("the finding ends", until(20, lambda: not is_reported()))
+    (copy / "damaged.pem").replace(certs / "ca.pem")
+    (copy / "intact.pem").write_bytes(nodes)
+    with_intact = "--ca", copy / "intact.pem", "-o", "json", "cluster", "check"
+    check(
+        "a node keeps serving with the nodes' previous file, and reports the new one",
+        until(20, lambda: "revocation_list_unreadable" in sluice.run(*with_intact)[1]),
+    )
+    (copy / "intact.pem").replace(certs / "ca.pem")
 
 
 def authors_who_leave():
