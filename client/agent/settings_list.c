@@ -3,7 +3,7 @@
 #include <string.h>
 
 #include "client/agent/settings.h"
-#include "client/common/spelling.h"
+#include "proto/util/spelling.h"
 
 #define AGENT(field) offsetof(struct agent_settings, field)
 #define FLOW(field) offsetof(struct flow_settings, field)

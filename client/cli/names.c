@@ -1,7 +1,7 @@
 /* Builds "does not exist" messages that name the missing object and suggest the closest existing
  * name. */
 #include "client/cli/cli.h"
-#include "client/common/spelling.h"
+#include "proto/util/spelling.h"
 #include "proto/job.h"
 
 enum { NAME_MAX_BYTES = 249, PAGES_MAX = 10, PAGE = 1000, LIST_TIMEOUT_MS = 3000 };

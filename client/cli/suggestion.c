@@ -4,7 +4,7 @@
 #include <strings.h>
 
 #include "client/cli/lookup.h"
-#include "client/common/spelling.h"
+#include "proto/util/spelling.h"
 
 enum { NAME_WORDS_MAX = 3 };
 

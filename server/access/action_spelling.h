@@ -1,11 +1,14 @@
-/* action_spelling.h: warns of misspelled actions in a policy, which AWS accepts. */
+/* action_spelling.h: refuses or warns of misspelled actions in a policy, which AWS accepts. */
 #ifndef SLUICE_ACCESS_ACTION_SPELLING_H
 #define SLUICE_ACCESS_ACTION_SPELLING_H
 
 #include "proto/util/err.h"
+#include "server/policy/policy.h"
 
-/* Writes a warning about the first kinesis: or sluice: action of an identity policy that matches
- * nothing, or "". Policies from AWS often name other services' actions that Sluice lacks. */
+/* Like policy_parse_new(). With `auth`, it also applies policy_check_restrictions(). */
+struct policy *action_spelling_parse(const char *document, enum policy_use use,
+                                     const char *partition, bool auth, char err[256]);
+/* Sets a warning if an identity policy has a misspelled action, and otherwise an empty string. */
 void action_spelling_check(const char *document, char warning[ERR_MAX]);
 
 #endif

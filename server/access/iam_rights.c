@@ -6,6 +6,7 @@
 #include "proto/unpack.h"
 #include "proto/util/strbuf.h"
 #include "server/access/access_impl.h"
+#include "server/access/action_spelling.h"
 #include "server/access/managed_policy.h"
 #include "server/access/request_context.h"
 
@@ -58,7 +59,7 @@ bool iam_request_target(const Sluice__IamRequest *m, const struct iam_operation 
 }
 
 bool iam_request_check_document(const Sluice__IamRequest *m, const struct iam_operation *op,
-                                const char *partition, char err[ERR_MAX])
+                                const char *partition, bool auth, char err[ERR_MAX])
 {
     bool trust = op->id == IAM_CreateRole || op->id == IAM_UpdateAssumeRolePolicy;
     bool required = trust || op->id == IAM_CreatePolicy || op->id == IAM_CreatePolicyVersion ||
@@ -66,9 +67,8 @@ bool iam_request_check_document(const Sluice__IamRequest *m, const struct iam_op
     if (!required && m->document[0] == '\0') {
         return true;
     }
-    struct policy *p =
-        policy_parse_new(m->document, strlen(m->document),
-                         trust ? POLICY_OF_TRUST : POLICY_OF_IDENTITY, partition, err);
+    struct policy *p = action_spelling_parse(
+        m->document, trust ? POLICY_OF_TRUST : POLICY_OF_IDENTITY, partition, auth, err);
     bool valid = p != NULL;
     policy_free(p);
     return valid;

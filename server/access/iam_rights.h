@@ -17,7 +17,7 @@ bool iam_request_target(const Sluice__IamRequest *m, const struct iam_operation 
                         struct iam_name *out);
 /* Returns false and fills `err` if the operation takes a policy document, and it is invalid. */
 bool iam_request_check_document(const Sluice__IamRequest *m, const struct iam_operation *op,
-                                const char *partition, char err[ERR_MAX]);
+                                const char *partition, bool auth, char err[ERR_MAX]);
 /* Does for an IamRequest what rights_message() does. */
 int iam_rights_authorize(const struct rights *r, const struct caller *caller,
                          const Sluice__IamRequest *m, struct rights_asked *asked,

@@ -3,6 +3,7 @@
 #include "proto/kafka_acl.h"
 #include "proto/aws_partition.h"
 #include "proto/stream_options.h"
+#include "server/access/action_spelling.h"
 #include "server/control/config/config.h"
 #include "server/access/password.h"
 #include "server/control/controller_impl.h"
@@ -103,7 +104,9 @@ static int check_policy(struct call *call, const char *account, const char *text
         snprintf(call->reason, sizeof call->reason, "the policy is longer than %zu KiB", max >> 10);
         return invalid(why, call->reason);
     }
-    struct policy *p = policy_parse_new(text, strlen(text), POLICY_OF_RESOURCE, aws_partition(call->c->settings->region), call->reason);
+    const struct settings *s = call->c->settings;
+    struct policy *p = action_spelling_parse(text, POLICY_OF_RESOURCE, aws_partition(s->region),
+                                             settings_auth(s), call->reason);
     if (p != NULL && policy_names_roles(p)) {
         call->level = FEATURE_LEVEL_AWS_RESOURCES; /* an older node would skip the whole policy */
     }

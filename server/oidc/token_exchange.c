@@ -228,7 +228,8 @@ static int start_session(struct token_exchange *x, struct session_credentials *c
     m.policy_arns = r->m->policy_arns;
     m.n_policy_arns = r->m->n_policy_arns;
     if (!session_request_check(&m, r->err) ||
-        !iam_request_check_document(&m, iam_operation_find("AssumeRole"), x->partition, r->err)) {
+        !iam_request_check_document(&m, iam_operation_find("AssumeRole"), x->partition, true,
+                                    r->err)) {
         return SLUICE_E_INVALID;
     }
     if (m.duration_s > x->role->max_session_s) {

@@ -52,11 +52,6 @@ struct policy *policy_recover_denials(const char *json);
 bool policy_has_deny(const struct policy *p);
 /* Returns true if a Deny names this action, other than by a wildcard for the service. */
 bool policy_denies_by_name(const struct policy *p, const char *action);
-enum { POLICY_ACTION_TEXT_MAX = 96 };
-/* `known` returns the actions of one service by index, and NULL after the last. Returns true, and
- * fills `text`, if an Action or NotAction spells out that service but matches none of them. */
-bool policy_find_unknown_action(const struct policy *p, const char *(*known)(size_t),
-                                char text[POLICY_ACTION_TEXT_MAX]);
 /* Returns the bytes that a policy occupies; 0 for NULL. */
 size_t policy_memory(const struct policy *p);
 void policy_free(struct policy *p); /* NULL is fine */

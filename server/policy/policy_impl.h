@@ -57,6 +57,11 @@ bool policy_key_is_tag(const char *key);
 /* Returns true if Action or Resource spells out Amazon MSK's service. Only such a statement is
  * compared with MSK's names, so "*", NotAction and NotResource alone keep their meaning. */
 bool policy_statement_is_for_msk(const struct policy_statement *s);
+/* Returns true for an Allow that excludes MSK's names by NotAction or NotResource, but can grant
+ * the same requests under Sluice's own names. */
+bool policy_statement_ignores_msk_exclusion(const struct policy_statement *s);
+/* Returns false if the statement has only the actions of MSK or of other AWS services. */
+bool policy_may_cover_own_actions(const struct policy_statement *s);
 /* Returns false and fills `err` if the statement relies on a key that no request has. */
 bool policy_check_keys(const struct policy_statement *s, enum policy_use use, char err[ERR_MAX]);
 /* Returns true if the condition needs particular values. */

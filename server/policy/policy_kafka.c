@@ -144,24 +144,35 @@ const char *kafka_target_get_action(const struct kafka_target *t, unsigned opera
     return resources[t->type].actions[operation];
 }
 
-/* Returns true if one of the patterns has `service` after this many colons. */
-static bool lists_service(const struct policy_texts *texts, int colons, const char *service)
+/* Returns the number of patterns that have `service` after this many colons. */
+static unsigned count_service(const struct policy_texts *texts, int colons, const char *service)
 {
     size_t len = strlen(service);
-    for (unsigned i = 0; i < texts->n && !texts->negated; i++) {
+    unsigned n = 0;
+    for (unsigned i = 0; i < texts->n; i++) {
         struct span rest = texts->v[i].pattern;
         for (int seen = 0; seen < colons && rest.n > 0; rest.n--) {
             seen += *rest.p++ == ':';
         }
-        if (rest.n >= len && strncasecmp(rest.p, service, len) == 0) {
-            return true;
-        }
+        n += rest.n >= len && strncasecmp(rest.p, service, len) == 0;
     }
-    return false;
+    return n;
+}
+
+/* Returns true if the statement includes one of MSK's names or, if `negated`, excludes one. */
+static bool names_msk(const struct policy_statement *s, bool negated)
+{
+    return (s->actions.negated == negated && count_service(&s->actions, 0, "kafka-cluster:") > 0) ||
+           (s->resources.negated == negated && count_service(&s->resources, 2, "kafka:") > 0);
 }
 
 bool policy_statement_is_for_msk(const struct policy_statement *s)
 {
-    return lists_service(&s->actions, 0, "kafka-cluster:") ||
-           lists_service(&s->resources, 2, "kafka:");
+    return names_msk(s, false);
+}
+
+bool policy_statement_ignores_msk_exclusion(const struct policy_statement *s)
+{
+    return s->allow && names_msk(s, true) && policy_may_cover_own_actions(s) &&
+           (s->resources.negated || count_service(&s->resources, 2, "kafka:") < s->resources.n);
 }

@@ -104,13 +104,19 @@ static bool may_be_served(struct span action)
     return false;
 }
 
+bool policy_may_cover_own_actions(const struct policy_statement *s)
+{
+    bool covers = s->actions.negated;
+    for (unsigned i = 0; i < s->actions.n; i++) {
+        covers = covers || may_be_served(s->actions.v[i].pattern);
+    }
+    return covers;
+}
+
 /* Returns false if the statement is only about other AWS services, as targets or as callers. */
 static bool may_apply(const struct policy_statement *s, enum policy_use use)
 {
-    bool action = s->actions.negated || s->for_msk;
-    for (unsigned i = 0; i < s->actions.n; i++) {
-        action = action || may_be_served(s->actions.v[i].pattern);
-    }
+    bool action = s->for_msk || policy_may_cover_own_actions(s);
     bool principal = use != POLICY_OF_RESOURCE || s->principals.negated;
     for (unsigned i = 0; i < s->principals.n; i++) {
         principal = principal || s->principals.v[i].kind != PRINCIPAL_SERVICE;
@@ -132,41 +138,6 @@ bool policy_denies_by_name(const struct policy *p, const char *action)
             struct span pattern = s->actions.v[i].pattern;
             if (names_service(pattern, action) &&
                 pattern_matches(pattern, (struct span){action, strlen(action)}, true)) {
-                return true;
-            }
-        }
-    }
-    return false;
-}
-
-static bool matches_any_action(struct span pattern, const char *(*known)(size_t))
-{
-    for (size_t i = 0; known(i) != NULL; i++) {
-        if (pattern_matches(pattern, (struct span){known(i), strlen(known(i))}, true)) {
-            return true;
-        }
-    }
-    return false;
-}
-
-static void format_action(struct span pattern, char text[POLICY_ACTION_TEXT_MAX])
-{
-    size_t n = min_u64(pattern.n, POLICY_ACTION_TEXT_MAX - 1);
-    for (size_t i = 0; i < n; i++) {
-        char c = pattern.p[i];
-        text[i] = (char)(c == PATTERN_RUN ? '*' : c == PATTERN_ONE ? '?' : c);
-    }
-    text[n] = '\0';
-}
-
-bool policy_find_unknown_action(const struct policy *p, const char *(*known)(size_t),
-                                char text[POLICY_ACTION_TEXT_MAX])
-{
-    for (const struct policy_statement *s = p->statements; s < p->statements + p->n; s++) {
-        for (unsigned i = 0; i < s->actions.n; i++) {
-            struct span pattern = s->actions.v[i].pattern;
-            if (names_service(pattern, known(0)) && !matches_any_action(pattern, known)) {
-                format_action(pattern, text);
                 return true;
             }
         }

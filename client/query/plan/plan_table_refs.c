@@ -4,7 +4,7 @@
 
 #include "client/query/db/stream_columns.h"
 #include "client/query/plan/planner.h"
-#include "client/common/spelling.h"
+#include "proto/util/spelling.h"
 #include "proto/base.h"
 #include "proto/util/array.h"
 #include "proto/util/str.h"

@@ -56,7 +56,8 @@ void iam_front_call(struct call *c, char *body, size_t n)
     c->k->metrics.iam_calls_total++;
     if (!iam_form_parse(body, n, t->parameters, &c->arena, &m, err)) {
         query_fail_code(c, 400, "ValidationError", err);
-    } else if (!iam_request_check_document(&m, op, aws_partition(call_region(c)), err)) {
+    } else if (!iam_request_check_document(&m, op, aws_partition(call_region(c)),
+                                           settings_auth(&c->k->lane->node->settings), err)) {
         query_fail_code(c, 400, "MalformedPolicyDocument", err);
     } else {
         m.operation = (char *)(uintptr_t)op->name;

@@ -62,7 +62,8 @@ void sts_assume_role_with_web_identity(struct call *c, char *body, size_t n)
     } else if (strlen(form.document) > IAM_SESSION_POLICY_MAX) { /* not parsed for just anyone */
         query_fail_code(c, 400, "PackedPolicyTooLarge", "The session policy is larger than 2 KiB.");
     } else if (!iam_request_check_document(&form, iam_operation_find("AssumeRole"),
-                                           aws_partition(call_region(c)), err)) {
+                                           aws_partition(call_region(c)),
+                                           settings_auth(&c->k->lane->node->settings), err)) {
         query_fail_code(c, 400, "MalformedPolicyDocument", err);
     } else {
         Sluice__SignOn m = SLUICE__SIGN_ON__INIT;

@@ -4,6 +4,7 @@
 
 #include "proto/base.h"
 #include "server/aws/services/services.h"
+#include "server/policy/operation_names.h"
 
 static void print_heading(const char *title)
 {
@@ -31,7 +32,7 @@ static void print_modeled_service(const struct modeled_service *s)
 static void print_endpoint_service(const struct endpoint_service *s)
 {
     const struct service_operation_names *all = service_operation_names;
-    while (all->service != NULL && strcmp(all->service, s->aws.name) != 0) {
+    while (all->service != NULL && strcmp(all->scope, s->aws.name) != 0) {
         all++;
     }
     size_t n_served = 0;

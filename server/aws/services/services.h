@@ -15,13 +15,6 @@ struct modeled_service {
 };
 extern const struct modeled_service modeled_services[];
 
-/* All operations that AWS defines for endpoint_services, followed by an empty entry. */
-struct service_operation_names {
-    const char *service; /* as in a signature's scope */
-    const char *names;   /* each is followed by a space */
-};
-extern const struct service_operation_names service_operation_names[];
-
 /* Returns NULL if `s` is NULL or does not serve the operation. */
 const struct service_operation *service_find_operation(const struct endpoint_service *s,
                                                        struct aws_text action);

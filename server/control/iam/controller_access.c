@@ -542,7 +542,9 @@ static int change_policy(struct change *x, const struct access_object *before)
     const Sluice__AccessChange *m = x->m;
     if (m->kind == KIND(POLICY_SET)) {
         char err[256];
-        struct policy *p = policy_parse_new(m->document, strlen(m->document), POLICY_OF_IDENTITY, aws_partition(x->c->settings->region), err);
+        const struct settings *s = x->c->settings;
+        struct policy *p = action_spelling_parse(m->document, POLICY_OF_IDENTITY,
+                                                 aws_partition(s->region), settings_auth(s), err);
         if (p == NULL) {
             return err_code(SLUICE_E_INVALID, x->why, "policy %s: %s", m->policy, err);
         }

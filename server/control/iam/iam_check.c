@@ -105,7 +105,8 @@ static bool check_fields(const struct call *call, const Sluice__IamRequest *m, c
         return err_fail(err, "a page has at most %d items", PAGE_MAX);
     }
     return check_parameters(m, op->id, err) &&
-           iam_request_check_document(m, op, aws_partition(call->c->settings->region), err);
+           iam_request_check_document(m, op, aws_partition(call->c->settings->region),
+                                      settings_auth(call->c->settings), err);
 }
 
 bool iam_trusts_providers(const char *trust_policy)

@@ -8,6 +8,7 @@
 
 #include "proto/aws_partition.h"
 #include "proto/unpack.h"
+#include "server/access/action_spelling.h"
 #include "server/access/kafka_acls.h"
 #include "server/access/managed_policy.h"
 #include "server/control/iam/iam_impl.h"
@@ -28,8 +29,8 @@ static void review_document(struct policy_review *x, const char *document, enum 
     }
     char err[ERR_MAX];
     x->bytes += strlen(document);
-    struct policy *p = policy_parse_new(document, strlen(document), use,
-                                        aws_partition(x->c->settings->region), err);
+    struct policy *p =
+        action_spelling_parse(document, use, aws_partition(x->c->settings->region), true, err);
     x->c->review.found += p == NULL && use == POLICY_OF_TRUST;
     if (p == NULL && x->c->review.logs) {
         for (char *at = err; *at != '\0'; at++) { /* the reason quotes the document */

@@ -155,14 +155,61 @@ static void test_misspelled_actions_get_a_warning(void **state)
     assert_non_null(strstr(check_spelling("Action", long_name), "xx\" matches no action"));
 }
 
-static void test_served_operations_are_the_known_kinesis_actions(void **state)
+static void test_all_modeled_operations_are_known_actions(void **state)
 {
     (void)state;
-    for (unsigned i = 0; i < aws_kinesis.n; i++) {
-        const struct aws_operation *op = &aws_kinesis.operations[i];
-        char action[96];
-        snprintf(action, sizeof action, "kinesis:%s", op->name);
-        assert_int_equal(check_spelling("Action", action)[0] == '\0', op->input != NULL);
+    const struct aws_service *all[] = {&aws_kinesis, &aws_kms, &aws_firehose, &aws_lambda,
+                                       &aws_analytics};
+    for (size_t k = 0; k < ARRAY_LEN(all); k++) {
+        for (unsigned i = 0; i < all[k]->n; i++) {
+            char action[96];
+            snprintf(action, sizeof action, "%s:%s", all[k]->name, all[k]->operations[i].name);
+            assert_string_equal(check_spelling("Action", action), "");
+        }
+    }
+}
+
+static void test_ineffective_restrictions_are_refused(void **state)
+{
+    (void)state;
+    static const char topic[] = "arn:aws:kafka:*:*:topic/shop/1/pay";
+    static const struct {
+        const char *effect, *element, *action, *resource_element, *resource, *refusal;
+    } cases[] = {
+        {"Deny", "Action", "kinesis:DeleteStreams", "Resource", "*", "matches no action"},
+        {"Deny", "Action", "kinesys:DeleteStream", "Resource", "*", "matches no action"},
+        {"Deny", "Action", "kms:Decript*", "Resource", "*", "matches no action"},
+        {"Deny", "Action", "iam:PasRole", "Resource", "*", "matches no action"},
+        {"Deny", "Action", "sluice:Trim", "Resource", "*", "matches no action"},
+        {"Deny", "Action", "kafka-cluster:Read", "Resource", "*", "matches no action"},
+        {"Allow", "NotAction", "logs:DeleteGroup", "Resource", "*", "this NotAction"},
+        {"Allow", "Action", "kinesis:DeleteStreams", "Resource", "*", NULL},
+        {"Deny", "NotAction", "kinesis:DeleteStreams", "Resource", "*", NULL},
+        {"Deny", "Action", "KMS:createGrant", "Resource", "*", NULL},
+        {"Deny", "Action", "iam:PassRole", "Resource", "*", NULL},
+        {"Deny", "Action", "cloudwatch:DeleteAlarms", "Resource", "*", NULL},
+        {"Deny", "Action", "dynamodb:GetRecords", "Resource", "*", NULL},
+        {"Deny", "Action", "sluice:*", "Resource", "*", NULL},
+        {"Deny", "Action", "dms:Anything", "Resource", "*", NULL},
+        {"Allow", "Action", "*", "NotResource", topic, "MSK"},
+        {"Allow", "Action", "kinesis:Get*", "NotResource", topic, "MSK"},
+        {"Allow", "NotAction", "kafka-cluster:DeleteTopic", "Resource", "*", "MSK"},
+        {"Allow", "Action", "kafka-cluster:*", "NotResource", topic, NULL},
+        {"Allow", "NotAction", "kafka-cluster:DeleteTopic", "Resource", topic, NULL},
+        {"Deny", "Action", "*", "NotResource", topic, NULL},
+    };
+    for (size_t i = 0; i < 2 * ARRAY_LEN(cases); i++) {
+        const __typeof__(cases[0]) *c = &cases[i / 2];
+        bool auth = i % 2 == 1;
+        char document[512], err[ERR_MAX] = "";
+        snprintf(document, sizeof document,
+                 "{\"Statement\": {\"Effect\": \"%s\", \"%s\": \"%s\", \"%s\": \"%s\"}}",
+                 c->effect, c->element, c->action, c->resource_element, c->resource);
+        struct policy *p = action_spelling_parse(document, POLICY_OF_IDENTITY, "aws", auth, err);
+        if (auth && c->refusal != NULL ? p != NULL || strstr(err, c->refusal) == NULL : p == NULL) {
+            fail_msg("%s with auth %d: %s", document, auth, err);
+        }
+        policy_free(p);
     }
 }
 
@@ -173,7 +220,8 @@ int main(void)
         cmocka_unit_test(test_changes_within_messages),
         cmocka_unit_test(test_several_at_once),
         cmocka_unit_test(test_misspelled_actions_get_a_warning),
-        cmocka_unit_test(test_served_operations_are_the_known_kinesis_actions),
+        cmocka_unit_test(test_all_modeled_operations_are_known_actions),
+        cmocka_unit_test(test_ineffective_restrictions_are_refused),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -1,8 +1,11 @@
 /* operation_names.c: written by make_names; do not edit. */
-#include "server/aws/services/services.h"
+/* clang-format off */
+#include "server/policy/operation_names.h"
+
+#include <stddef.h>
 
 const struct service_operation_names service_operation_names[] = {
-    {"monitoring",
+    {"cloudwatch", "monitoring",
      "AssociateDatasetKmsKey CreateResourceMetricsConfiguration DeleteAlarmMuteRule "
      "DeleteAlarms DeleteAnomalyDetector DeleteDashboards DeleteInsightRules "
      "DeleteMetricDataQueryDefinition DeleteMetricStream DeleteResourceMetricsConfiguration "
@@ -18,7 +21,7 @@ const struct service_operation_names service_operation_names[] = {
      "PutMetricDataQueryDefinition PutMetricStream SetAlarmState StartMetricStreams "
      "StartOTelEnrichment StopMetricStreams StopOTelEnrichment TagResource UntagResource "
      "UpdateOTelEnrichment UpdateResourceMetricsConfiguration "},
-    {"dynamodb",
+    {"dynamodb", "dynamodb",
      "BatchExecuteStatement BatchGetItem BatchWriteItem CancelBulkOperation CreateBackup "
      "CreateGlobalTable CreateTable DeleteBackup DeleteItem DeleteResourcePolicy DeleteTable "
      "DescribeBackup DescribeBulkOperation DescribeContinuousBackups "
@@ -34,7 +37,13 @@ const struct service_operation_names service_operation_names[] = {
      "UpdateContributorInsights UpdateGlobalTable UpdateGlobalTableSettings UpdateItem "
      "UpdateKinesisStreamingDestination UpdateTable UpdateTableReplicaAutoScaling "
      "UpdateTimeToLive "},
-    {"iam",
+    {"dynamodb", "streams.dynamodb",
+     "DescribeStream GetRecords GetShardIterator ListStreams "},
+    {"firehose", "firehose",
+     "CreateDeliveryStream DeleteDeliveryStream DescribeDeliveryStream ListDeliveryStreams "
+     "ListTagsForDeliveryStream PutRecord PutRecordBatch StartDeliveryStreamEncryption "
+     "StopDeliveryStreamEncryption TagDeliveryStream UntagDeliveryStream UpdateDestination "},
+    {"iam", "iam",
      "AcceptDelegationRequest AcquireRole AddClientIDToOpenIDConnectProvider "
      "AddRoleToInstanceProfile AddUserToGroup AssociateDelegationRequest AttachGroupPolicy "
      "AttachRolePolicy AttachUserPolicy ChangePassword CreateAccessKey CreateAccountAlias "
@@ -101,7 +110,85 @@ const struct service_operation_names service_operation_names[] = {
      "UpdateServiceSpecificCredential UpdateSigningCertificate UpdateUser "
      "UpdateWorkloadIdentityProviderOutboundSigner UploadSSHPublicKey UploadServerCertificate "
      "UploadSigningCertificate "},
-    {"logs",
+    {"kinesis", "kinesis",
+     "AcknowledgeDeadLetterQueueRecords AcknowledgeQueueRecords AddTagsToStream CreateChannel "
+     "CreateQueue CreateStream DecreaseStreamRetentionPeriod DeleteChannel DeleteQueue "
+     "DeleteResourcePolicy DeleteStream DeregisterStreamConsumer DescribeAccountSettings "
+     "DescribeChannel DescribeLimits DescribeQueue DescribeStream DescribeStreamConsumer "
+     "DescribeStreamSummary DisableEnhancedMonitoring EnableEnhancedMonitoring GetRecords "
+     "GetResourcePolicy GetShardIterator IncreaseStreamRetentionPeriod ListChannels ListQueues "
+     "ListShards ListStreamConsumers ListStreams ListTagsForResource ListTagsForStream "
+     "MergeShards PutRecord PutRecords PutResourcePolicy ReceiveDeadLetterQueueRecords "
+     "ReceiveQueueRecords RegisterStreamConsumer RemoveTagsFromStream "
+     "RestoreDeadLetterQueueRecords SplitShard StartStreamEncryption StopStreamEncryption "
+     "SubscribeToShard TagResource UntagResource UpdateAccountSettings UpdateChannel "
+     "UpdateDeadLetterQueueRecordsVisibility UpdateMaxRecordSize UpdateQueue "
+     "UpdateQueueRecordsVisibility UpdateShardCount UpdateStreamMode "
+     "UpdateStreamRecordDistributionStrategy UpdateStreamWarmThroughput "},
+    {"kinesisanalytics", "kinesisanalytics",
+     "AddApplicationCloudWatchLoggingOption AddApplicationInput "
+     "AddApplicationInputProcessingConfiguration AddApplicationOutput "
+     "AddApplicationReferenceDataSource CreateApplication DeleteApplication "
+     "DeleteApplicationCloudWatchLoggingOption DeleteApplicationInputProcessingConfiguration "
+     "DeleteApplicationOutput DeleteApplicationReferenceDataSource DescribeApplication "
+     "DiscoverInputSchema ListApplications ListTagsForResource StartApplication "
+     "StopApplication TagResource UntagResource UpdateApplication "},
+    {"kinesisanalytics", "kinesisanalytics",
+     "AddApplicationCloudWatchLoggingOption AddApplicationInput "
+     "AddApplicationInputProcessingConfiguration AddApplicationOutput "
+     "AddApplicationReferenceDataSource AddApplicationVpcConfiguration CreateApplication "
+     "CreateApplicationPresignedUrl CreateApplicationSnapshot CreateSnapshot DeleteApplication "
+     "DeleteApplicationCloudWatchLoggingOption DeleteApplicationInputProcessingConfiguration "
+     "DeleteApplicationOutput DeleteApplicationReferenceDataSource DeleteApplicationSnapshot "
+     "DeleteApplicationVpcConfiguration DeleteSnapshot DescribeApplication "
+     "DescribeApplicationOperation DescribeApplicationSnapshot DescribeApplicationVersion "
+     "DescribeSnapshot DescribeSnapshotOperation DiscoverInputSchema ExportSnapshot "
+     "ImportSnapshot ListApplicationOperations ListApplicationSnapshots "
+     "ListApplicationVersions ListApplications ListSnapshotOperations ListSnapshots "
+     "ListTagsForResource RollbackApplication StartApplication StopApplication TagResource "
+     "UntagResource UpdateApplication UpdateApplicationMaintenanceConfiguration "},
+    {"kms", "kms",
+     "CancelKeyDeletion ConnectCustomKeyStore CreateAlias CreateCustomKeyStore CreateGrant "
+     "CreateKey Decapsulate Decrypt DeleteAlias DeleteCustomKeyStore DeleteImportedKeyMaterial "
+     "DeriveSharedSecret DescribeCustomKeyStores DescribeKey DisableKey DisableKeyRotation "
+     "DisconnectCustomKeyStore EnableKey EnableKeyRotation Encapsulate Encrypt GenerateDataKey "
+     "GenerateDataKeyPair GenerateDataKeyPairWithoutPlaintext GenerateDataKeyWithoutPlaintext "
+     "GenerateMac GenerateRandom GetKeyLastUsage GetKeyPolicy GetKeyRotationStatus "
+     "GetParametersForImport GetPublicKey ImportKeyMaterial ListAliases ListGrants "
+     "ListKeyPolicies ListKeyRotations ListKeys ListResourceTags ListRetirableGrants "
+     "PutKeyPolicy ReEncrypt ReplicateKey RetireGrant RevokeGrant RotateKeyOnDemand "
+     "ScheduleKeyDeletion Sign TagResource UntagResource UpdateAlias UpdateCustomKeyStore "
+     "UpdateKeyDescription UpdatePrimaryRegion Verify VerifyMac "},
+    {"lambda", "lambda",
+     "AddLayerVersionPermission AddPermission CancelDurableExecutionJob "
+     "CheckpointDurableExecution CreateAlias CreateCapacityProvider CreateCodeSigningConfig "
+     "CreateEventSourceMapping CreateFunction CreateFunctionUrlConfig CreateLayer DeleteAlias "
+     "DeleteCapacityProvider DeleteCodeSigningConfig DeleteDurableExecution "
+     "DeleteEventSourceMapping DeleteFunction DeleteFunctionCodeSigningConfig "
+     "DeleteFunctionConcurrency DeleteFunctionEventInvokeConfig DeleteFunctionUrlConfig "
+     "DeleteLayer DeleteLayerVersion DeleteProvisionedConcurrencyConfig DeleteResourcePolicy "
+     "GetAccountSettings GetAlias GetCapacityProvider GetCodeSigningConfig GetDurableExecution "
+     "GetDurableExecutionHistory GetDurableExecutionJob GetDurableExecutionState "
+     "GetEventSourceMapping GetFunction GetFunctionCodeSigningConfig GetFunctionConcurrency "
+     "GetFunctionConfiguration GetFunctionEventInvokeConfig GetFunctionRecursionConfig "
+     "GetFunctionScalingConfig GetFunctionUrlConfig GetLayer GetLayerVersion "
+     "GetLayerVersionByArn GetLayerVersionPolicy GetPolicy GetProvisionedConcurrencyConfig "
+     "GetResourcePolicy GetRuntimeManagementConfig Invoke InvokeAsync InvokeWithResponseStream "
+     "ListAliases ListCapacityProviders ListCodeSigningConfigs ListDurableExecutionJobs "
+     "ListDurableExecutionsByFunction ListEventSourceMappings ListFunctionEventInvokeConfigs "
+     "ListFunctionUrlConfigs ListFunctionVersionsByCapacityProvider ListFunctions "
+     "ListFunctionsByCodeSigningConfig ListLayerVersions ListLayers "
+     "ListProvisionedConcurrencyConfigs ListTags ListVersionsByFunction PauseDurableExecution "
+     "PublishLayerVersion PublishVersion PutFunctionCodeSigningConfig PutFunctionConcurrency "
+     "PutFunctionEventInvokeConfig PutFunctionRecursionConfig PutFunctionScalingConfig "
+     "PutProvisionedConcurrencyConfig PutResourcePolicy PutRuntimeManagementConfig "
+     "RemoveLayerVersionPermission RemovePermission ResumeDurableExecution "
+     "SendDurableExecutionCallbackFailure SendDurableExecutionCallbackHeartbeat "
+     "SendDurableExecutionCallbackSuccess StopDurableExecution StopDurableExecutionsByFunction "
+     "TagResource UntagResource UpdateAlias UpdateCapacityProvider UpdateCodeSigningConfig "
+     "UpdateEventSourceMapping UpdateFunctionCode UpdateFunctionConfiguration "
+     "UpdateFunctionEventInvokeConfig UpdateFunctionUrlConfig UpdateLayer "},
+    {"logs", "logs",
      "AssociateKmsKey AssociateSourceToS3TableIntegration CancelExportTask CancelImportTask "
      "CreateDelivery CreateExportTask CreateImportTask CreateLogAnomalyDetector CreateLogGroup "
      "CreateLogStream CreateLookupTable CreateScheduledQuery DeleteAccountPolicy "
@@ -133,9 +220,10 @@ const struct service_operation_names service_operation_names[] = {
      "TestMetricFilter TestTransformer UntagLogGroup UntagResource UpdateAnomaly "
      "UpdateDeliveryConfiguration UpdateLogAnomalyDetector UpdateLookupTable "
      "UpdateScheduledQuery "},
-    {"sts", "AssumeRole AssumeRoleWithSAML AssumeRoleWithWebIdentity AssumeRoot "
-            "DecodeAuthorizationMessage GetAccessKeyInfo GetCallerIdentity GetCertificate "
-            "GetDelegatedAccessToken GetFederationToken GetScopedCredentials GetSessionToken "
-            "GetTrustBundles GetWebIdentityToken IssueWorkloadIdentityContext "},
-    {NULL, NULL},
+    {"sts", "sts",
+     "AssumeRole AssumeRoleWithSAML AssumeRoleWithWebIdentity AssumeRoot "
+     "DecodeAuthorizationMessage GetAccessKeyInfo GetCallerIdentity GetCertificate "
+     "GetDelegatedAccessToken GetFederationToken GetScopedCredentials GetSessionToken "
+     "GetTrustBundles GetWebIdentityToken IssueWorkloadIdentityContext "},
+    {NULL, NULL, NULL},
 };

@@ -1,4 +1,4 @@
-#include "client/common/spelling.h"
+#include "proto/util/spelling.h"
 
 #include <limits.h>
 #include <strings.h>
