@@ -211,7 +211,29 @@ static bool lent(const char *action)
 }
 
 /* AWS's rule for keys: their policy decides. One without a policy has AWS's usual one, which names the account. */
-static bool strict(const struct access *a, const struct access_question *q) { return a->strict_keys && begins(q->action, "kms:") && strstr(q->resource, ":key/") != NULL; }
+static bool key_policy_decides(const struct access *a, const struct access_question *q)
+{
+    if (q->carries == NULL || !begins(q->action, "kms:") || strstr(q->resource, ":key/") == NULL) {
+        return false;
+    }
+    return q->key_rule != KEY_RULE_BY_SETTING
+               ? q->carries->policy != NULL
+               : a->strict_keys && map_resource_policy(q->carries) != NULL;
+}
+
+/* Replacing a key's policy would undo it. The exception is for the account's administrators, who
+ * could act as any of its users. */
+static bool may_override_key_policy(const struct access *a, const struct access_question *q,
+                                    bool *lasting)
+{
+    if (q->key_rule != KEY_RULE_ENFORCED) {
+        return q->key_rule == KEY_RULE_BY_SETTING;
+    }
+    const struct access_question administers = {
+        .caller = q->caller, .action = "iam:AttachUserPolicy", .resource = "*", .now_ms = q->now_ms};
+    *lasting = false;
+    return access_allows(a, &administers, NULL, NULL) == SLUICE_E_OK;
+}
 
 /* Returns the caller's user or role. Returns NULL if it is deleted, disabled or expired. */
 static const struct access_unit *find_principal(const struct access *a,
@@ -289,11 +311,13 @@ static int decide(const struct access *a, const struct access_question *q,
     if (begins(q->action, "sluice:") && (resource != POLICY_DENIES || is_oversight(a, q))) {
         resource = POLICY_SILENT;
     }
-    bool mends = own == POLICY_ALLOWS && same && mends_policy(q->action), has_policy = q->carries != NULL && map_resource_policy(q->carries) != NULL;
+    bool key_decides = key_policy_decides(a, q);
+    bool mends = own == POLICY_ALLOWS && same && mends_policy(q->action) &&
+                 (!key_decides || may_override_key_policy(a, q, lasting));
     if (resource == POLICY_DENIES && mends) {
         resource = POLICY_SILENT;
     }
-    if (same && strict(a, q) && resource == POLICY_SILENT && has_policy && !mends) {
+    if (same && key_decides && resource == POLICY_SILENT && !mends) {
         return refuse(a, q, own == POLICY_DENIES ? OF_IDENTITY : OF_RESOURCE, own == POLICY_DENIES, why);
     }
     const struct access_unit *e = q->caller->endpoint[0] != '\0' ? access_unit_find(a, ACCESS_ENDPOINT, a->account, q->caller->endpoint) : NULL;
@@ -404,6 +428,12 @@ int access_allows(const struct access *a, const struct access_question *q, bool 
 
 int access_denies(const struct access *a, const struct access_question *q, char why[ERR_MAX])
 {
+    return access_any_denies(a, q, NULL, why);
+}
+
+int access_any_denies(const struct access *a, const struct access_question *q, bool *lasting,
+                      char why[ERR_MAX])
+{
     const struct caller *c = q->caller;
     const struct access_unit *user = find_principal(a, q);
     if (user == NULL) {
@@ -412,13 +442,14 @@ int access_denies(const struct access *a, const struct access_question *q, char 
     const struct access_unit *e =
         c->endpoint[0] != '\0' ? access_unit_find(a, ACCESS_ENDPOINT, a->account, c->endpoint) : NULL;
     struct question x;
-    bool lasting;
+    bool unused = false;
+    lasting = lasting != NULL ? lasting : &unused;
     ask(&x, a, q, q->account != NULL ? q->account : a->account);
-    bool resource = judge_resource(q, &x.r, &lasting) == POLICY_DENIES;
-    bool own = evaluate_identity(a, user, &x.r, &lasting) == POLICY_DENIES;
+    bool resource = judge_resource(q, &x.r, lasting) == POLICY_DENIES;
+    bool own = evaluate_identity(a, user, &x.r, lasting) == POLICY_DENIES;
     bool endpoint = e != NULL && (e->info == NULL ||
-                    judge_attached(a, a->account, e->info, &x.r, &lasting) == POLICY_DENIES);
-    int code = user->role != NULL ? check_role_limits(a, q, user, &x.r, false, &lasting, why) : 0;
+                    judge_attached(a, a->account, e->info, &x.r, lasting) == POLICY_DENIES);
+    int code = user->role != NULL ? check_role_limits(a, q, user, &x.r, false, lasting, why) : 0;
     free(x.names);
     enum policy_of of = own ? OF_IDENTITY : resource ? OF_RESOURCE : OF_ENDPOINT;
     return own || resource || endpoint ? refuse(a, q, of, true, why) : code;

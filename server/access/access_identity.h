@@ -9,6 +9,9 @@
  * otherwise 0. q->account must be set. *lasting is only ever cleared. */
 int access_identity_denies(const struct access *a, const struct access_question *q, bool *lasting,
                            char err[ERR_MAX]);
+/* Like access_denies(). *lasting, which may be NULL, is only ever cleared. */
+int access_any_denies(const struct access *a, const struct access_question *q, bool *lasting,
+                      char why[ERR_MAX]);
 /* Returns true if one of the caller's statements for Amazon MSK denies kafka-cluster:Connect. */
 bool access_denies_msk_connect(const struct access *a, const struct caller *caller,
                                uint64_t now_ms);

@@ -9,6 +9,7 @@
 #include "proto/jobs/releases.h"
 #include "proto/unpack.h"
 #include "proto/util/err.h"
+#include "server/access/copy_rights.h"
 #include "server/access/request_context.h"
 #include "server/state/map_resource.h"
 
@@ -170,7 +171,12 @@ int job_tags_allows(const struct access *a, const struct cluster_map *map,
     const char *qualifier = d != NULL ? release_split_name(name, unqualified) : "";
     Sluice__JobInfo *job = d != NULL ? job_tags_read_job(map, q->account, d, unqualified) : NULL;
     if (job == NULL) {
-        int code = access_allows(a, q, lasting, err);
+        struct access_question ruled = *q;
+        if (map != NULL && map->level >= FEATURE_LEVEL_SAFE_DEFAULTS) {
+            ruled.key_rule = KEY_RULE_ENFORCED;
+        }
+        int code = access_allows(a, &ruled, lasting, err);
+        code = code == 0 ? copy_rights_check(a, map, q, lasting, err) : code;
         return code == 0 ? check_consumer_stream(a, map, *q, lasting, err) : code;
     }
     int code = completes_creation(d, q->action)

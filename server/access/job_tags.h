@@ -8,7 +8,8 @@
 #include "server/access/access.h"
 
 /* Like access_allows(). If q->resource is the ARN of a job in `map`, its tags apply.
- * For a consumer, the Deny statements of its stream apply. */
+ * For a consumer, the Deny statements of its stream apply, and for a copy, those on its original.
+ * The feature level decides q->key_rule. */
 int job_tags_allows(const struct access *a, const struct cluster_map *map,
                     const struct access_question *q, bool *lasting, char err[ERR_MAX]);
 

@@ -14,6 +14,7 @@
 #include "server/access/access_identity.h"
 #include "server/access/acting.h"
 #include "server/access/actions_jobs.h"
+#include "server/access/copy_rights.h"
 #include "server/access/front_actions.h"
 #include "server/access/iam_rights.h"
 #include "server/access/job_role.h"
@@ -269,58 +270,6 @@ static int choose_action(const struct rights *r, const struct caller *caller,
             name(asked, action, &t);
         }
     }
-    return code;
-}
-
-static int check_key_denial(const struct rights *r, struct caller caller, const char *action,
-                            const struct thing *key, bool *lasting, char err[ERR_MAX])
-{
-    if (caller.job[0] != '\0' && !job_role_select(r, action, &caller, err)) {
-        return SLUICE_E_DENIED;
-    }
-    const struct access_question q = {.caller = &caller, .action = action, .resource = key->arn,
-                                      .account = key->account, .carries = key->carries,
-                                      .brings = r->brings, .now_ms = r->now_ms};
-    int code = access_resource_denies(r->access, &q, key->carries, lasting, err);
-    return code != 0 ? code : access_identity_denies(r->access, &q, lasting, err);
-}
-
-/* The cluster's own key needs no permission. */
-int rights_stream_key(const struct rights *r, const struct caller *caller, bool write,
-                      const struct map_stream *s, bool *lasting, struct rights_asked *asked,
-                      char why[ERR_MAX])
-{
-    static const uint8_t none[sizeof s->key];
-    if (caller_may_all(caller) || memcmp(s->key, none, sizeof none) == 0) {
-        return 0;
-    }
-    const struct cluster_key *k = r->map->keys != NULL ? cluster_keys_find(r->map->keys, s->key) : NULL;
-    bool strict = access_strict_keys(r->access);
-    if (k == NULL || k->own) {
-        return 0; /* one that is gone opens nothing, whoever asks */
-    }
-    struct thing stream = {.arn = "*"}, key = {.arn = "*"};
-    of_stream(r, s->account, s->name, s, &stream);
-    known_key(r, k, k->account, &key);
-    char service[96];
-    /* Existing policies for strict keys allow a delivery's direct puts through Kinesis. */
-    bool firehose = !strict && internal_stream_is(s->name, INTERNAL_DIRECT_PUTS);
-    snprintf(service, sizeof service, "%s.%.64s.amazonaws.com", firehose ? "firehose" : "kinesis",
-             r->region);
-    struct request_context brings;
-    request_context_init(&brings);
-    request_context_service(&brings, service);
-    request_context_encryption(&brings, (struct span){"aws:kinesis:arn", strlen("aws:kinesis:arn")}, (struct span){stream.arn, strlen(stream.arn)});
-    request_context_finish(&brings);
-    struct rights with = *r;
-    with.brings = &brings;
-    const char *action = write ? "kms:GenerateDataKey" : "kms:Decrypt";
-    int code = strict ? ask(&with, caller, action, &key, lasting, why)
-                      : check_key_denial(&with, *caller, action, &key, lasting, why);
-    if (code != 0) {
-        name(asked, action, &key);
-    }
-    request_context_deinit(&brings);
     return code;
 }
 
@@ -655,7 +604,8 @@ int rights_deny_stream(const struct rights *r, const struct caller *caller, cons
                                       .account = t.account,
                                       .carries = t.carries,
                                       .now_ms = r->now_ms};
-    return access_denies(r->access, &q, why);
+    int code = access_denies(r->access, &q, why);
+    return code != 0 ? code : copy_rights_check(r->access, r->map, &q, NULL, why);
 }
 
 bool rights_may_describe_job(const struct rights *r, const struct caller *caller,

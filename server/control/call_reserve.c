@@ -132,8 +132,8 @@ static enum reserve_tier classify_key(const struct rights *r, const void *messag
     const Sluice__KeyChange *m = message;
     const struct cluster_key *k =
         cluster_keys_named(r->map->keys, m->account, m->key, strlen(m->key));
-    bool strict =
-        r->access != NULL && access_strict_keys(r->access); /* keys have a default policy */
+    bool strict = r->map->level >= FEATURE_LEVEL_SAFE_DEFAULTS || /* keys have a default policy */
+                  (r->access != NULL && access_strict_keys(r->access));
     switch (m->kind) {
     case SLUICE__KEY_CHANGE__KIND__DISABLE:
     case SLUICE__KEY_CHANGE__KIND__SCHEDULE_DELETION:

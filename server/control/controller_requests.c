@@ -333,7 +333,12 @@ static void lead_update(struct call *call)
 static void delete_applied(struct call *call, const struct controller_result *r)
 {
     if (r->code != SLUICE_E_OK) {
-        call_error(call, r->code, r->code == SLUICE_E_IN_USE ? "the stream has registered consumers" : NULL);
+        call_error(call, r->code,
+                   r->code == SLUICE_E_IN_USE ? "the stream has registered consumers"
+                   : r->code == SLUICE_E_LIMIT
+                       ? "a view of the stream cannot record another key of a deleted source: "
+                         "drop that view first"
+                       : NULL);
         return;
     }
     memcpy(call->stream_id, r->stream_id, 16);

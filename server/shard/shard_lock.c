@@ -7,6 +7,7 @@
 #include "server/shard/shard_batches.h"
 #include "server/state/key_state.h"
 #include "server/state/map/map_internal.h"
+#include "server/state/map/map_origins.h"
 
 /* Returns the reason's buffer. It never moves, because reads and subscriptions point to it. */
 static char *get_reason_buffer(struct shard *s)
@@ -46,10 +47,14 @@ int shard_lock_code(struct shard *s, const char **err)
         const struct map_stream *source = own != NULL ? map_internal_locked_source(m, own) : NULL;
         char title[STREAM_TITLE_MAX], reason[KEY_ERROR_MAX];
         s->lock_map_version = m->version;
-        s->lock_code = source != NULL ? key_error_describe(m->keys, source->key, reason) : 0;
+        uint8_t key[16];
+        bool deleted = source != NULL && map_origins_find_unusable_key(m, source, key);
+        s->lock_code =
+            source != NULL ? key_error_describe(m->keys, deleted ? key : source->key, reason) : 0;
         if (s->lock_code != 0) {
-            err_set(get_reason_buffer(s), "this data is derived from the records of %s: %s",
-                    stream_title(source->name, title), reason);
+            err_set(get_reason_buffer(s), "this data is derived from the records of %s%s: %s",
+                    deleted ? "a deleted source of " : "", stream_title(source->name, title),
+                    reason);
         }
     }
     *err = s->lock_code != 0 ? s->lock_reason : *err;

@@ -13,6 +13,7 @@
 #include "server/state/map/map_config.h"
 #include "server/state/map/map_listeners.h"
 #include "server/state/map/map_compaction.h"
+#include "server/state/map/map_origins.h"
 #include "server/state/map/map_streams.h"
 
 struct cluster_map *cluster_map_new(void)
@@ -185,7 +186,9 @@ bool map_stream_has_items(const struct map_stream *s)
 
 bool map_stream_has_unusable_key(const struct cluster_map *m, const struct map_stream *s)
 {
-    return s->key_name != NULL && cluster_key_usable(cluster_keys_find(m->keys, s->key)) != 0;
+    uint8_t key[16];
+    return (s->key_name != NULL && cluster_key_usable(cluster_keys_find(m->keys, s->key)) != 0) ||
+           map_origins_find_unusable_key(m, s, key);
 }
 
 const char *map_stream_config(const struct map_stream *s, const char *name)

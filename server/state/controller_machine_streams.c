@@ -296,7 +296,8 @@ void machine_stream_delete(struct controller_machine *m, const struct controller
         return;
     }
     if (!e->done) {
-        s->status = STREAM_DELETING;
+        r->code = machine_pass_keys_to_views(m, s);
+        s->status = r->code == SLUICE_E_OK ? STREAM_DELETING : s->status;
         return;
     }
     if (s->status != STREAM_DELETING) {

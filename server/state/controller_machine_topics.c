@@ -6,6 +6,7 @@
 #include "server/state/controller_machine_impl.h"
 #include "server/state/map/map_compaction.h"
 #include "server/state/map/map_listeners.h"
+#include "server/state/map/map_origins.h"
 #include "server/state/map/partition_chains.h"
 
 void machine_node_kafka(struct controller_machine *m, const struct controller_entry *e,
@@ -67,6 +68,8 @@ int machine_configs_change(struct controller_machine *m, struct map_resource *co
         change.n_untags = copy_without(COMPACTION_MARKER, unset, change.untags, change.n_untags);
         if (t->replace) {
             change.n_untags = copy_without(MIGRATION_MARKER, unset, unset, change.n_untags);
+            change.n_untags = copy_without(ORIGIN_NAMES, unset, unset, change.n_untags);
+            change.n_untags = copy_without(ORIGIN_KEYS, unset, unset, change.n_untags);
         }
         change.tags = set;
         change.untags = unset;

@@ -203,7 +203,7 @@ void key_id_text(const uint8_t id[16], char out[37])
     *out = '\0';
 }
 
-static bool id_parse(const char *text, size_t n, uint8_t id[16])
+bool key_id_parse(const char *text, size_t n, uint8_t id[16])
 {
     if (n != 36) {
         return false;
@@ -296,6 +296,6 @@ const struct cluster_key *cluster_keys_named(const struct cluster_keys *k, const
         text += 4;
         n -= 4;
     }
-    const struct cluster_key *key = id_parse(text, n, id) ? cluster_keys_find(k, id) : NULL;
+    const struct cluster_key *key = key_id_parse(text, n, id) ? cluster_keys_find(k, id) : NULL;
     return key != NULL && (key->own || strcmp(key->account, account) == 0) ? key : NULL;
 }

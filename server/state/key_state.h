@@ -83,6 +83,7 @@ const struct cluster_key *cluster_keys_named(const struct cluster_keys *k, const
 /* "alias/" and letters, digits, / _ -, but nothing that begins with alias/aws/. */
 bool key_alias_ok(const char *name);
 void key_id_text(const uint8_t id[16], char out[37]);
+bool key_id_parse(const char *text, size_t n, uint8_t id[16]);
 /* May it be used to encrypt and decrypt? 0, KEY_NOT_FOUND (NULL), KEY_DISABLED or KEY_STATE. */
 /* Keys of others than the cluster's own account (account), and the bytes of their descriptions, tags and policies. NULL: none. */
 void cluster_keys_of_others(const struct cluster_keys *k, const char *account, unsigned *keys, uint64_t *bytes);

@@ -198,7 +198,7 @@ def strict():
     users.policy("strict", allow("kinesis:*"), allow("kms:GenerateDataKey", "*", Condition={"StringEquals": {"kms:ViaService": "kinesis.cn-north-1.amazonaws.com"}}))
     soon("with the right to write by it", put, None)
     equal("which is none to read", get(), "KMSAccessDeniedException")
-    policy = lambda who: good("PutKeyPolicy", {"KeyId": made["KeyId"], "Policy": json.dumps({"Statement": {"Effect": "Allow", "Principal": {"AWS": who}, "Action": "kms:*", "Resource": "*"}})}, service="kms")
+    policy = lambda who: good("PutKeyPolicy", {"KeyId": made["KeyId"], "BypassPolicyLockoutSafetyCheck": True, "Policy": json.dumps({"Statement": {"Effect": "Allow", "Principal": {"AWS": who}, "Action": "kms:*", "Resource": "*"}})}, service="kms")
     policy("arn:aws-cn:iam::000000000000:user/admin")
     soon("a key whose policy names another user", put, "KMSAccessDeniedException")
     policy("arn:aws-cn:iam::000000000000:user/strict")
@@ -225,7 +225,7 @@ def abroad():
     encrypt = lambda: call("Encrypt", {"KeyId": key["Arn"], "Plaintext": b"x"}, keys=guest, service="kms")
     equal("a key of ours", encrypt().type, DENIED)
     statement = {"Effect": "Allow", "Principal": {"AWS": "arn:aws:iam::%s:root" % ABROAD}, "Action": ["kms:Encrypt", "kms:Decrypt", "kms:ReEncrypt*"], "Resource": "*"}
-    good("PutKeyPolicy", {"KeyId": key["KeyId"], "Policy": json.dumps({"Version": "2012-10-17", "Statement": [statement]})}, service="kms")
+    good("PutKeyPolicy", {"KeyId": key["KeyId"], "BypassPolicyLockoutSafetyCheck": True, "Policy": json.dumps({"Version": "2012-10-17", "Statement": [statement]})}, service="kms")
     answer = encrypt()
     equal("that lets him in", (answer.status, answer.value.get("KeyId")), (200, key["Arn"]))
     blob = answer.value["CiphertextBlob"]

@@ -68,7 +68,7 @@ ENTRIES = [
     on_key("UntagResource", {"TagKeys": ["changed"]}),
     on_key("ListResourceTags", shows="tag"),
     on_key("GetKeyPolicy", {"PolicyName": "default"}, shows="policy"),
-    on_key("PutKeyPolicy", lambda t: {"Policy": t.document("kms:Decrypt", "*")}),
+    on_key("PutKeyPolicy", lambda t: {"Policy": t.key_policy("kms:Decrypt")}),
     on_key("ListKeyPolicies"),
     on_key("Encrypt", lambda t: {"Plaintext": b64(t.marker("plaintext"))}),
     kms(

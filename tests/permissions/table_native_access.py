@@ -132,7 +132,7 @@ KEYS = [
     key_change(
         "RESOURCE policy",
         "kms:PutKeyPolicy key",
-        lambda t: {"policy": t.document("kms:Decrypt", "*")},
+        lambda t: {"policy": t.key_policy("kms:Decrypt")},
         shows="policy",
     ),
     native(

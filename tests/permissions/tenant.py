@@ -194,6 +194,13 @@ class Tenant:
             statement["Principal"] = {"AWS": f"arn:aws:iam::{self.account}:user/third"}
         return json.dumps({"Version": "2012-10-17", "Statement": [statement]})
 
+    def key_policy(self, action):
+        """Returns a key's policy for a third user, with AWS's default statement."""
+        policy = json.loads(self.document(action, "*"))
+        root = {"Effect": "Allow", "Action": "kms:*", "Resource": "*"}
+        policy["Statement"].append(root | {"Principal": {"AWS": self.account}})
+        return json.dumps(policy)
+
     def record(self):
         return json.dumps({"v": self.marker("record")})
 
@@ -450,7 +457,7 @@ class Tenant:
 
     def create_key(self, **more):
         fields = {"description": self.name, "tags": self.tags(), **more}
-        policy = self.document("kms:Encrypt", "*")
+        policy = self.key_policy("kms:Encrypt")
         digits = self.native("key_change", kind="CREATE", policy=policy, **fields)["key"]["id"]
         return "-".join([digits[:8], digits[8:12], digits[12:16], digits[16:20], digits[20:]])
 

@@ -114,9 +114,11 @@ def fill(c):
     for name in ("dropped", "imported"):
         c.do(f"key create --external --alias {name}")
         c.do(f"key import alias/{name} -", MATERIAL)
+    document = json.loads(policy("Deny", "kms:Decrypt", Principal="*"))
+    document["Statement"] += json.loads(policy("Allow", "kms:*", Principal="*"))["Statement"]
     key_policy = {
         "KeyId": c.do("key describe alias/disabled")["id"],
-        "Policy": policy("Deny", "kms:Decrypt", Principal="*"),
+        "Policy": json.dumps(document),
     }
     subprocess.run(
         ["curl", "-sSf", "--aws-sigv4", "aws:amz:us-east-1:kms", "--user", ":".join(ADMIN)]

@@ -188,8 +188,9 @@ static const char *cleanup_name(const Sluice__TopicSettings *t)
 static bool has_own_field(const Sluice__Tag *config)
 {
     static const char *const names[] = {"retention.ms",      "retention.bytes", "cleanup.policy",
-                                        "max.message.bytes", COMPACTION_MARKER, MIGRATION_MARKER};
+                                        "max.message.bytes", COMPACTION_MARKER};
     return str_in_list(config->key, names, ARRAY_LEN(names)) ||
+           strchr(config->key, ':') != NULL || /* the cluster's own records, such as a migration */
            strcmp(config->key, COMPACTION_TRIM_MARKER) == 0;
 }
 

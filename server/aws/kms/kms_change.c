@@ -75,7 +75,10 @@ struct change {
 static void answered(struct call *c, const struct sluice_result *r)
 {
     const struct change *change = c->user;
-    if (r->code != 0) {
+    if (r->code == SLUICE_E_INVALID && aws_member(c->input, AWS_M_Policy) != NULL) {
+        call_fail(c, AWS_E_MalformedPolicyDocumentException, "The policy cannot be used: %s",
+                  r->message != NULL ? r->message : "");
+    } else if (r->code != 0) {
         kms_error(c, r->code, r->message, change->has_key ? change->key : NULL);
     } else {
         change->done(c, (const Sluice__KeyReply *)r->reply);
@@ -96,6 +99,8 @@ void kms_change(struct call *c, Sluice__KeyChange *m, const struct cluster_key *
         key_id_text(key->id, id);
         m->key = id;
     }
+    m->bypass_lockout_check =
+        aws_member_boolean(c->input, AWS_M_BypassPolicyLockoutSafetyCheck, false);
     c->user = change;
     call_native(c, FRAME_KEY_CHANGE, &m->base, answered);
 }

@@ -22,6 +22,7 @@
 #include "server/control/placement/stream_replicas.h"
 #include "server/control/quotas/quotas.h"
 #include "server/control/streams/streams.h"
+#include "server/state/map/map_origins.h"
 #include "server/state/map/replica_count.h"
 
 enum { ACTIVE_WAIT_MS = CALL_TIMEOUT_MS / 2, DEFAULT_RETENTION_HOURS = 24 };
@@ -89,6 +90,13 @@ static int check_backup_stream(struct restore *x, const Sluice__BackupStream *b)
         ARRAY_HAS(s->topic->configs, s->topic->n_configs, ->key, MIGRATION_MARKER)) {
         return refuse_stream(x, SLUICE_E_NOT_SUPPORTED,
                              "the stream comes from a migration: upgrade all nodes first");
+    }
+    for (size_t i = 0; s->topic != NULL && i < s->topic->n_configs; i++) {
+        if (map_origins_is_setting(s->topic->configs[i]->key) &&
+            x->call->c->map->level < FEATURE_LEVEL_SAFE_DEFAULTS) {
+            return refuse_stream(x, SLUICE_E_NOT_SUPPORTED,
+                                 "the stream has the protection of another: upgrade all nodes first");
+        }
     }
     const struct stream_option *newer = stream_options_find_newer(s, x->call->c->map->level);
     if (newer != NULL) {

@@ -16,6 +16,10 @@ struct level_check {
 };
 
 static const struct level_check checks[] = {
+    {"key_policy_not_enforced", level_check_key_policies,
+     "Before 'sluice cluster release', make sure that the policy allows kms:Decrypt for readers, "
+     "kms:GenerateDataKey for writers, and the key's administration. If it names only the "
+     "account's root, the callers' own policies must allow these too."},
     {NULL, NULL, NULL},
 };
 

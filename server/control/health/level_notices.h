@@ -26,5 +26,6 @@ void level_notices_add(struct level_notices *notices, const char *format, ...)
     __attribute__((format(printf, 2, 3)));
 
 /* The checks. They run for every request, on the controller's lane, and c->map is not NULL. */
+void level_check_key_policies(struct controller *c, struct level_notices *notices);
 
 #endif

@@ -1,5 +1,6 @@
 /* Requests about keys: what they do on the leader, answers from this node's own map, and which key seals a stream. */
 #include "server/control/keys/keys.h"
+#include "server/access/key_rights.h"
 #include "server/control/streams/streams.h"
 #include "proto/unpack.h"
 #include "proto/util/err.h"
@@ -310,10 +311,22 @@ static int complete(struct controller *c, const Sluice__KeyChange *m, struct key
 }
 
 /* Would the machine take it? What it refuses needs no place in the log. */
-static int judge(struct controller *c, const struct key_entry *e)
+static int judge(struct call *call, const Sluice__KeyChange *m, const struct key_entry *e,
+                 const char **why)
 {
+    struct controller *c = call->c;
+    const struct rights r = call_rights(call);
     int code;
-    cluster_keys_unref(cluster_keys_apply(c->map->keys, e, c->map->version, controller_time(c), &code));
+    struct cluster_keys *next =
+        cluster_keys_apply(c->map->keys, e, c->map->version, controller_time(c), &code);
+    if (next != NULL && m->policy[0] != '\0' && !m->bypass_lockout_check &&
+        !key_rights_avoid_lockout(&r, &call->caller, cluster_keys_find(next, e->key))) {
+        *why = "the new key policy will not allow you to update the key policy in the future: let "
+               "it allow kms:PutKeyPolicy for you or for your account's root, or bypass the "
+               "lockout safety check";
+        code = SLUICE_E_INVALID;
+    }
+    cluster_keys_unref(next);
     return code;
 }
 
@@ -365,7 +378,7 @@ void lead_keys(struct call *call)
         e.kind = (enum controller_entry_kind)((int)CONTROLLER_KEY_ROOT + (int)e.keys.kind);
         memcpy(e.request_id, m->request_id.data, 16);
         code = complete(c, m, &e.keys, &why);
-        code = code == SLUICE_E_OK ? judge(c, &e.keys) : code;
+        code = code == SLUICE_E_OK ? judge(call, m, &e.keys, &why) : code;
         if (code == SLUICE_E_OK) {
             call_propose(call, &e, keys_applied);
         } else if (code == SLUICE_E_CONFLICT) {
@@ -429,6 +442,10 @@ void lead_encryption(struct call *call, const Sluice__StreamUpdate *m, const str
         err_set(why, "stream %.128s is not encrypted with key %.256s", s->name, m->key);
     } else if (code != SLUICE_E_OK) {
         err_set(why, "key %.256s %s", m->key, state_text(k));
+    }
+    if (code == SLUICE_E_OK && (stop || memcmp(k->id, s->key, sizeof s->key) != 0)) {
+        const struct rights r = call_rights(call);
+        code = key_rights_check_replacement(&r, &call->caller, s, why);
     }
     if (code != SLUICE_E_OK) {
         call_error(call, code, why);

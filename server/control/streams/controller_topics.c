@@ -7,6 +7,7 @@
 #include "proto/migration.h"
 #include "proto/util/err.h"
 #include "server/control/streams/use_notice.h"
+#include "server/state/map/map_origins.h"
 #include "server/state/map/map_partitions.h"
 #include "server/state/scaling/scaling_plan.h"
 
@@ -34,7 +35,8 @@ static bool configs_are_valid(const Sluice__TopicSettings *t, bool restored)
     bool valid = true;
     for (size_t i = 0; i < t->n_configs && valid; i++) {
         const char *name = t->configs[i]->key;
-        valid = (config_name_is_valid(name) || (restored && strcmp(name, MIGRATION_MARKER) == 0)) &&
+        bool reserved = strcmp(name, MIGRATION_MARKER) == 0 || map_origins_is_setting(name);
+        valid = (config_name_is_valid(name) || (restored && reserved)) &&
                 topic_value_is_valid(t->configs[i]->value);
     }
     for (size_t i = 0; i < t->n_unset && valid; i++) {

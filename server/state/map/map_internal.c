@@ -11,6 +11,7 @@
 #include "server/state/key_state.h"
 #include "server/state/map/map_compaction.h"
 #include "server/state/map/map_log_group.h"
+#include "server/state/map/map_origins.h"
 #include "server/state/map/map_view.h"
 
 const struct map_stream *map_internal_owner(const struct cluster_map *m, const char *account,
@@ -87,7 +88,7 @@ static bool is_any(const struct cluster_map *m, const struct map_stream *s)
     return true;
 }
 
-static bool has_kms_key(const struct cluster_map *m, const struct map_stream *s)
+bool map_stream_has_kms_key(const struct cluster_map *m, const struct map_stream *s)
 {
     const struct cluster_key *key = s->key_name != NULL ? cluster_keys_find(m->keys, s->key) : NULL;
     return s->key_name != NULL && (key == NULL || !key->own);
@@ -100,7 +101,7 @@ const struct map_stream *map_internal_key_source(const struct cluster_map *m, co
     if (kind != NULL && kind->key != INTERNAL_KEY_OF_SOURCE) {
         return NULL;
     }
-    const struct map_stream *s = find_source(m, account, name, has_kms_key);
+    const struct map_stream *s = find_source(m, account, name, map_stream_has_kms_key);
     return s != NULL ? s : find_source(m, account, name, is_any);
 }
 
@@ -153,6 +154,10 @@ const struct map_stream *map_internal_locked_source(const struct cluster_map *m,
     /* The search for a job's sources is slow, and usually unnecessary. */
     if (!derived || m->n_unusable == 0) {
         return NULL;
+    }
+    uint8_t key[16];
+    if (map_origins_find_unusable_key(m, s, key)) {
+        return s;
     }
     bool has_output = kind != NULL &&
                       (kind->type == INTERNAL_FUNCTION_ITEMS || kind->type == INTERNAL_LOG_EVENTS);

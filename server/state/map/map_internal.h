@@ -16,13 +16,15 @@ const struct map_stream *map_internal_owner(const struct cluster_map *m, const c
 /* Like stream_title(), but gives a compacted copy its source's name instead of the id. */
 const char *map_stream_title(const struct cluster_map *m, const struct map_stream *s,
                              char out[STREAM_TITLE_MAX]);
+/* Returns true if the stream has another key than the cluster's own. */
+bool map_stream_has_kms_key(const struct cluster_map *m, const struct map_stream *s);
 /* Returns the source whose key an internal stream has to use: the first with a KMS key, or else the
  * first. Returns NULL if none exists, or unless the stream is a view's table or its kind has
  * INTERNAL_KEY_OF_SOURCE. */
 const struct map_stream *map_internal_key_source(const struct cluster_map *m, const char *account,
                                                  const char *name);
-/* Returns a source whose key is unusable if `s` is derived from its records, or else NULL. It may
- * decode all jobs of the account. */
+/* Returns a source whose key is unusable if `s` is derived from its records, or else NULL. That can
+ * be a table with the key of a deleted source, also `s`. It may decode all jobs of the account. */
 const struct map_stream *map_internal_locked_source(const struct cluster_map *m,
                                                     const struct map_stream *s);
 /* Returns true if any account has ever used Kafka's transactions. */

@@ -63,15 +63,13 @@ static void enqueue_stream(struct origin_queue *q, const struct map_stream *s)
     }
 }
 
-const struct map_stream *map_view_find_origin(const struct cluster_map *m,
-                                              const struct map_stream *s, source_test test)
+const struct map_stream **map_view_list_origins(const struct cluster_map *m,
+                                                const struct map_stream *s, size_t *n)
 {
     struct origin_queue q = {0};
-    const struct map_stream *found = NULL;
     enqueue_stream(&q, s);
-    for (size_t i = 0; i < q.n && found == NULL; i++) {
+    for (size_t i = 0; i < q.n; i++) {
         s = q.v[i];
-        found = test(m, s) ? s : NULL;
         Sluice__JobInfo *job =
             map_stream_is_owned_view(s) ? map_view_read_query(m, s->account, s->name) : NULL;
         for (size_t k = 0; job != NULL && k < job->query->n_inputs; k++) {
@@ -79,6 +77,18 @@ const struct map_stream *map_view_find_origin(const struct cluster_map *m,
         }
         sluice__job_info__free_unpacked(job, NULL);
     }
-    free(q.v);
+    *n = q.n;
+    return q.v;
+}
+
+const struct map_stream *map_view_find_origin(const struct cluster_map *m,
+                                              const struct map_stream *s, source_test test)
+{
+    size_t n;
+    const struct map_stream **origins = map_view_list_origins(m, s, &n), *found = NULL;
+    for (size_t i = 0; i < n && found == NULL; i++) {
+        found = test(m, origins[i]) ? origins[i] : NULL;
+    }
+    free(origins);
     return found;
 }

@@ -31,9 +31,12 @@ bool map_view_has_query(const struct cluster_map *m, const struct map_stream *s)
 /* Returns true if `s` is a table, and a job such as "query:totals" of `account` is its query. */
 bool map_view_is_written_by(const struct map_stream *s, const char *account, const char *job);
 
+/* Returns `s`, which may be NULL, and, if that is a table, the streams whose records reach it
+ * through any number of views. The caller frees the array. */
+const struct map_stream **map_view_list_origins(const struct cluster_map *m,
+                                                const struct map_stream *s, size_t *n);
 typedef bool (*source_test)(const struct cluster_map *m, const struct map_stream *source);
-/* Returns the first stream that passes the test among `s` and, if that is a table, the streams
- * whose records reach it through any number of views. Returns NULL if none does. */
+/* Returns the first of those streams that passes the test, or NULL. */
 const struct map_stream *map_view_find_origin(const struct cluster_map *m,
                                               const struct map_stream *s, source_test test);
 

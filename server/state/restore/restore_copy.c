@@ -66,6 +66,8 @@ static void take_protection(struct map_stream *s, const struct restore_copy *cop
     map_resource_make(&resource, newest->resource.tags, newest->resource.n_tags, copy->policy);
     map_resource_unref(&s->resource);
     s->resource = resource;
+    map_resource_unref(&s->configs);
+    s->configs = map_resource_ref(&copy->configs);
     if (newest != s && newest->key_name != NULL) {
         free(s->key_name);
         s->key_name = xstrdup(newest->key_name);

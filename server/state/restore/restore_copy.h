@@ -15,6 +15,7 @@ struct restore_copy {
     /* The source's newest version, whose tags and key replace those in the backup. */
     const struct map_stream *newest;
     const char *policy; /* NULL: none */
+    struct map_resource configs; /* the source's, with the copy's origins (map_origins.h) */
     uint64_t now_ms;
 };
 

@@ -6,6 +6,7 @@
 #include "proto/base.h"
 #include "server/state/controller_machine_impl.h"
 #include "server/state/map/map_migration.h"
+#include "server/state/map/map_origins.h"
 #include "server/state/restore/restore_image.h"
 
 /* ---- ends ---- */
@@ -260,8 +261,10 @@ void restore_lineage_take_settings(struct map_stream *s, const struct map_stream
     s->settings.version = max_u64(newest.version, point->settings.version) + 1;
     restore_lineage_keep_retention(&s->settings, &newest);
     bool migrating = map_stream_is_migrating(s);
-    map_resource_unref(&s->configs);
-    s->configs = map_resource_ref(&point->configs);
+    struct map_resource configs = map_resource_ref(&point->configs);
+    bool fits = map_origins_inherit(&configs, s); /* otherwise the newest settings stay */
+    map_resource_unref(fits ? &s->configs : &configs);
+    s->configs = fits ? configs : s->configs;
     if (!migrating) { /* the stream has its own producers by now */
         map_stream_end_migration(s);
     }

@@ -11,6 +11,8 @@
 #include "server/access/recovery_rights.h"
 #include "server/keys/keys.h"
 #include "server/state/map/map_compaction.h"
+#include "server/state/map/map_origins.h"
+#include "server/state/map_resource.h"
 #include "server/state/restore/restore_copy.h"
 #include "server/state/accounts/stream_quota.h"
 
@@ -142,9 +144,18 @@ int store_copy_adapt(struct call *call, const Sluice__StoreRestore *m,
     memcpy(named.account, source->account, sizeof named.account);
     snprintf(named.name, sizeof named.name, "%s", m->as_name);
     rights_stream_arn(&rights, &named, arn);
-    if (newest->resource.policy == NULL || derive_policy(newest->resource.policy, arn, &policy)) {
+    struct map_resource configs = map_resource_ref(&source->configs);
+    if (c->map->level >= FEATURE_LEVEL_SAFE_DEFAULTS &&
+        !(map_origins_inherit(&configs, newest) &&
+          map_origins_add(&configs, ORIGIN_NAMES, source->name))) {
+        code = err_code(SLUICE_E_LIMIT, err,
+                        "stream %s has too many topic settings, or is a copy of too many others, "
+                        "so its copy cannot record its origin: restore it under its own name",
+                        source->name);
+    } else if (newest->resource.policy == NULL || derive_policy(newest->resource.policy, arn, &policy)) {
         struct restore_copy copy = {
             .name = m->as_name, .newest = newest, .policy = policy, .now_ms = controller_time(c)};
+        copy.configs = configs;
         copy.creator = choose_creator(&call->caller, source->account);
         env_random(c->o.env, copy.id, sizeof copy.id);
         env_random(c->o.env, copy.compacted_id, sizeof copy.compacted_id);
@@ -157,5 +168,6 @@ int store_copy_adapt(struct call *call, const Sluice__StoreRestore *m,
                         source->name);
     }
     free(policy);
+    map_resource_unref(&configs);
     return code;
 }

@@ -30,6 +30,13 @@ def naming(*names):
     return {"AWS": [IAM + name for name in names]}
 
 
+def with_root(policy):
+    """Adds AWS's default statement to a key's policy."""
+    (root,) = json.loads(document("Allow", "kms:*", Principal=naming("root")))["Statement"]
+    parsed = json.loads(policy)
+    return json.dumps(parsed | {"Statement": [root, *parsed["Statement"]]})
+
+
 def trust(*names):
     return document("Allow", "sts:AssumeRole", None, Principal=naming(*names))
 
@@ -114,7 +121,7 @@ def grant_and_delete():
     )
     kinesis.register_stream_consumer(StreamARN=STREAM + "granted", ConsumerName="c")
     set_policy("granted", grant, "c")
-    key = kms.create_key(Policy=grant)["KeyMetadata"]["KeyId"]
+    key = kms.create_key(Policy=with_root(grant))["KeyMetadata"]["KeyId"]
     kms.create_alias(AliasName="alias/granted", TargetKeyId=key)
     sluice("connection", "create", "unused", "--kind", "http", "--address", ENDPOINTS[0])
     sluice("function", "create", "f", "--http", "unused")
@@ -244,7 +251,7 @@ def denials():
     consumer = {"StreamARN": STREAM + "closed", "ConsumerName": "c"}
     kinesis.register_stream_consumer(**consumer)
     check("a consumer", is_denied(client("kinesis", bob).describe_stream_consumer, **consumer))
-    key = kms.create_key(Policy=document("Deny", Principal=both))["KeyMetadata"]["KeyId"]
+    key = kms.create_key(Policy=with_root(document("Deny", Principal=both)))["KeyMetadata"]["KeyId"]
     kinesis.start_stream_encryption(StreamName="tagged", EncryptionType="KMS", KeyId=key)
     seen = [put_is_denied(client("kinesis", user), "tagged") for user in (ADMIN, bob)]
     check("a stream's key", seen == [False, True], seen)
@@ -255,7 +262,7 @@ def denials():
         Principal="*",
         Condition={"StringNotEquals": {"kms:EncryptionContext:a": "b"}},
     )
-    key = kms.create_key(Policy=policy)["KeyMetadata"]["KeyId"]
+    key = kms.create_key(Policy=with_root(policy))["KeyMetadata"]["KeyId"]
     check(
         "a value with NUL",
         error_of(kms.encrypt, KeyId=key, Plaintext=b"x", EncryptionContext={"a": "b\0c"}),
@@ -421,7 +428,7 @@ def full_state():
             kms.put_key_policy,
             KeyId=key,
             PolicyName="default",
-            Policy=document("Deny", "kms:Decrypt", Principal="*", Sid="x" * 1000),
+            Policy=with_root(document("Deny", "kms:Decrypt", Principal="*", Sid="x" * 1000)),
         ),
         error_of(kms.disable_key, KeyId=key),
     ]:
