@@ -117,8 +117,8 @@
       "Whether to authenticate clients and enforce policies (on) or give every client full " \
       "access (off). If empty, authentication is on when the node uses TLS.") \
     X(BOOL, strict_keys, "strict-keys", 0, 0, 1, CLUSTER, \
-      "Enforce KMS key permissions as AWS does: the key policy controls who may use a key, and " \
-      "clients of an encrypted stream need permission to use its key.") \
+      "Require the clients of an encrypted stream to have permission to use its KMS key, as AWS " \
+      "does, even if the key has no policy.") \
     X(TEXT, administrator, "administrator", "", 0, 0, FIRST, \
       "File with the access key and secret of a new cluster's first user, on one line. If " \
       "empty, the node generates random credentials and writes them to DATA/administrator.") \

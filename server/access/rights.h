@@ -36,8 +36,9 @@ int rights_migration(const struct rights *r, const struct caller *caller,
 int rights_shard_by_name(const struct rights *r, const struct caller *caller, uint8_t kind,
                          const char *account, const char *stream, struct rights_asked *asked,
                          char why[ERR_MAX]);
-/* Authorizes the use of the stream's key, as a part of rights_shard(). For a key without an enforced
- * policy, and without strict_keys, only a Deny refuses it. Reading a view needs its sources' keys. */
+/* Authorizes the use of the stream's key, as a part of rights_shard(). For a key without an
+ * enforced policy, and without strict_keys, only a Deny refuses it. Reading a view also needs the
+ * keys of its sources. */
 int rights_stream_key(const struct rights *r, const struct caller *caller, bool write,
                       const struct map_stream *s, bool *lasting, struct rights_asked *asked,
                       char why[ERR_MAX]);
