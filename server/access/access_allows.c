@@ -229,8 +229,10 @@ static bool may_override_key_policy(const struct access *a, const struct access_
     if (q->key_rule != KEY_RULE_ENFORCED) {
         return q->key_rule == KEY_RULE_BY_SETTING;
     }
-    const struct access_question administers = {
-        .caller = q->caller, .action = "iam:AttachUserPolicy", .resource = "*", .now_ms = q->now_ms};
+    const struct access_question administers = {.caller = q->caller,
+                                                .action = "iam:AttachUserPolicy",
+                                                .resource = "*",
+                                                .now_ms = q->now_ms};
     *lasting = false;
     return access_allows(a, &administers, NULL, NULL) == SLUICE_E_OK;
 }

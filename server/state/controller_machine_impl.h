@@ -118,8 +118,8 @@ void machine_access(struct controller_machine *m, const struct controller_entry 
 /* controller_machine_keys.c */
 void machine_keys(struct controller_machine *m, const struct controller_entry *e, struct controller_result *r);
 void machine_stream_key(struct controller_machine *m, const struct controller_entry *e, struct controller_result *r);
-/* controller_machine_origins.c: call it when a deletion begins. Returns 0, or LIMIT. */
-int machine_pass_keys_to_views(struct controller_machine *m, const struct map_stream *source);
+/* controller_machine_origins.c: makes the stream DELETING. Returns 0, or LIMIT. */
+int machine_begin_deletion(struct controller_machine *m, struct map_stream *s);
 /* controller_machine_adopt.c */
 void machine_adopt(struct controller_machine *m, const struct controller_entry *e,
                    struct controller_result *r);

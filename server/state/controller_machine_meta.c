@@ -243,7 +243,7 @@ void machine_stream_drop(struct controller_machine *m, const struct controller_e
     } else if (s->status != STREAM_DELETING && s->n_consumers > 0) {
         r->code = SLUICE_E_IN_USE;
     } else {
-        s->status = STREAM_DELETING;
+        r->code = machine_begin_deletion(m, s);
     }
 }
 

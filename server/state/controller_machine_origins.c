@@ -53,7 +53,7 @@ static bool add_source_keys(const struct cluster_map *map, const struct map_stre
     return fits;
 }
 
-int machine_pass_keys_to_views(struct controller_machine *m, const struct map_stream *source)
+static int pass_keys_to_views(struct controller_machine *m, const struct map_stream *source)
 {
     if (m->level < FEATURE_LEVEL_SAFE_DEFAULTS ||
         (source->key_name == NULL && !map_stream_is_owned_view(source))) {
@@ -89,4 +89,11 @@ int machine_pass_keys_to_views(struct controller_machine *m, const struct map_st
     free(changes);
     cluster_map_unref(map);
     return fits ? SLUICE_E_OK : SLUICE_E_LIMIT;
+}
+
+int machine_begin_deletion(struct controller_machine *m, struct map_stream *s)
+{
+    int code = pass_keys_to_views(m, s);
+    s->status = code == SLUICE_E_OK ? STREAM_DELETING : s->status;
+    return code;
 }

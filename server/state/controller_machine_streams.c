@@ -296,8 +296,7 @@ void machine_stream_delete(struct controller_machine *m, const struct controller
         return;
     }
     if (!e->done) {
-        r->code = machine_pass_keys_to_views(m, s);
-        s->status = r->code == SLUICE_E_OK ? STREAM_DELETING : s->status;
+        r->code = machine_begin_deletion(m, s);
         return;
     }
     if (s->status != STREAM_DELETING) {

@@ -95,7 +95,7 @@ static int check_backup_stream(struct restore *x, const Sluice__BackupStream *b)
         if (map_origins_is_setting(s->topic->configs[i]->key) &&
             x->call->c->map->level < FEATURE_LEVEL_SAFE_DEFAULTS) {
             return refuse_stream(x, SLUICE_E_NOT_SUPPORTED,
-                                 "the stream has the protection of another: upgrade all nodes first");
+                                 "the stream records its origins: upgrade all nodes first");
         }
     }
     const struct stream_option *newer = stream_options_find_newer(s, x->call->c->map->level);
