@@ -61,7 +61,7 @@ const char *stream_status_name(const struct call *c, const struct map_stream *s)
     static const char *const names[] = {"CREATING", "ACTIVE", "UPDATING", "DELETING"};
     bool may_grow = s->status == STREAM_ACTIVE && s->on_demand && s->n_open < STREAM_SHARDS_MAX;
     bool warming = may_grow && stream_warm_now(c, s) < s->warm_mibps &&
-                   !warm_up_must_wait(s, env_wall_ms(c->k->lane->env));
+                   !warm_up_must_wait(s, &c->k->lane->settings, env_wall_ms(c->k->lane->env));
     return names[warming ? STREAM_UPDATING : s->status];
 }
 
