@@ -20,7 +20,7 @@ enum cli_exit { CLI_DONE = 0, CLI_FAILED = 1, CLI_USAGE = 2, CLI_UNKNOWN = 3, CL
 struct cli_option {
     const char *name; /* without the dashes */
     const char *arg;  /* "N"; NULL: a flag */
-    const char *help;
+    const char *help; /* an option takes several values only if this has "be repeated" */
 };
 enum { CLI_OPTIONS_MAX = 56, CLI_WORDS_MAX = 64, CLI_GIVEN_MAX = 128 };
 
@@ -112,6 +112,8 @@ void cli_help_manual(void);
 
 /* "sluice: ..." and, for usage, where to read on. Returns the status. */
 int cli_usage(const struct cli *c, const char *format, ...) __attribute__((format(printf, 2, 3)));
+/* Prints that an option has two different values. Returns CLI_USAGE. */
+int cli_refuse_repeated(const struct cli *c, const char *name);
 int cli_error(const char *format, ...) __attribute__((format(printf, 1, 2)));
 
 /* The text in a file, "-" the standard input, as UTF-8, without a byte order mark and the ends of lines at its end; malloc'ed. NULL: it cannot be read, is no text or longer than so many KiB, as was said on stderr. */

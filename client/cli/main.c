@@ -376,6 +376,9 @@ bool cli_number(const struct cli *c, const char *name, uint64_t otherwise, uint6
 /* An empty list is a variable that was not set rather than the wish for the default. */
 static int take_endpoints(struct cli *c, const char *list)
 {
+    if (c->endpoints != getenv("SLUICE_ENDPOINTS") && strcmp(c->endpoints, list) != 0) {
+        return cli_refuse_repeated(c, "endpoint");
+    }
     c->endpoints = list;
     return list[0] != '\0' ? 0 : cli_usage(c, "--endpoint: expected HOST:PORT,..., not ''");
 }
@@ -496,8 +499,12 @@ static int take_option(struct cli *c, char **argv, int argc, int *i)
     if (!flag && name[len] != '=' && *i + 1 >= argc) {
         return cli_usage(c, "--%s requires a value", name);
     }
-    const char *flag_value = implied != NULL ? implied : "";
+    const char *flag_value = implied != NULL ? implied : "", *previous = c->values[at];
     c->values[at] = flag ? flag_value : name[len] == '=' ? name + len + 1 : argv[++*i];
+    if (previous != NULL && strcmp(previous, c->values[at]) != 0 &&
+        strstr(c->command->options[at].help, "be repeated") == NULL) {
+        return cli_refuse_repeated(c, c->command->options[at].name);
+    }
     if (is_unexpanded_home(&c->command->options[at], c->values[at])) {
         return cli_usage(c, "--%.*s: the shell did not expand '~' in '%s'; write $HOME instead",
                          (int)len, name, c->values[at]);

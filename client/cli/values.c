@@ -75,3 +75,8 @@ bool cli_start_position(struct cli *c, Sluice__Position *start)
     }
     return cli_time_is_past(c, "start", start->time_ms);
 }
+
+int cli_refuse_repeated(const struct cli *c, const char *name)
+{
+    return cli_usage(c, "--%s is repeated with different values; give it only once", name);
+}

@@ -257,5 +257,6 @@ void job_option_write_help(const struct job_option *o, struct strbuf *out)
     if (job_option_format_default(o, &part)) {
         strbuf_printf(out, " (default: %s)", part.data);
     }
+    strbuf_puts(out, (o->flags & JOB_OPTION_REPEATED) != 0 ? "; may be repeated" : "");
     strbuf_free(&part);
 }

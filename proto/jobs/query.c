@@ -79,7 +79,7 @@ static const struct job_option options[] = {
      .default_text = "2 for new or changed SQL, once all nodes support it", .json_key = "engine"},
     {"table", "NAME=SOURCE",
      "a table to join: a file, NAME(COLUMNS)=s3://BUCKET/KEY or "
-     "NAME(COLUMNS)=postgres:SELECT...; may be repeated",
+     "NAME(COLUMNS)=postgres:SELECT...",
      "query.tables", "name bucket object sql data format columns", .type = &query_type_table,
      .flags = JOB_OPTION_REPEATED},
     {"connection", "TABLE=NAME", "connection for a table, instead of the default connection",

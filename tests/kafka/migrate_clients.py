@@ -85,7 +85,8 @@ def sluice(*arguments, status=0, says="", env=None):
 
 
 def migrate(verb, topic, *options, **expected):
-    more = {"copy": ["--once"], "verify": ["--target", TARGET]}.get(verb, [])
+    target = [] if "--target" in options else ["--target", TARGET]
+    more = {"copy": ["--once"], "verify": target}.get(verb, [])
     more += ["--source", SOURCE, "--topic", topic]
     return sluice("migrate", verb, *more, *options, **expected)
 

@@ -30,7 +30,8 @@ serve() {
 runs() {
     local expected=$1 got
     shift
-    timeout 60 "$sluice" bench put --record-size 100 "$@" >"$work/out" 2>"$work/err" </dev/null
+    timeout 60 "$sluice" bench put --record-size "${size:-100}" "$@" \
+        >"$work/out" 2>"$work/err" </dev/null
     got=$?
     if [ "$got" -eq "$expected" ]; then ok; else fail "exit status $got of '$*': $(tail -n 3 "$work/err")"; fi
 }
@@ -150,7 +151,7 @@ runs 2 --kinesis http://h --depth 3
 runs 2 --kinesis http://h --producers 3
 runs 2 --kinesis http://h --connections 0
 runs 2 --kinesis http://h --batch 501
-runs 2 --kinesis http://h --batch 500 --record-size 64k
+size=64k runs 2 --kinesis http://h --batch 500
 runs 2 --kinesis http://h --stream 'a"b'
 for only in --cbor '--connections 2' '--batch 3' '--ca file'; do
     # shellcheck disable=SC2086

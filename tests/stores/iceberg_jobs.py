@@ -68,7 +68,8 @@ def deliver(name, records, options="--columns id:int", shards=1, namespace="shop
     if records:
         put(name, records)
     table = f"iceberg:{namespace}.{name}"
-    sluice(f"delivery create {name} --from {name} --to {table} --every 1s {options}")
+    every = "" if "--every" in options else "--every 1s"
+    sluice(f"delivery create {name} --from {name} --to {table} {every} {options}")
 
 
 def status(name):

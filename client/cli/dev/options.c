@@ -332,7 +332,6 @@ static const char *find_single_node_setting(const struct dev_options *o)
 static bool faults_parse(const struct cli *c, struct dev_options *o)
 {
     const char *seed = option_value(c, "seed"), *setting = find_single_node_setting(o);
-    unsigned at = 0;
     o->faults = option_value(c, "faults");
     o->seed = clock_read_ms(CLOCK_REALTIME) % DEFAULT_SEEDS;
     if (o->faults == NULL && cli_value(c, "seed") == NULL) {
@@ -340,8 +339,7 @@ static bool faults_parse(const struct cli *c, struct dev_options *o)
     }
     if (o->faults == NULL) {
         cli_usage(c, "--seed requires --faults");
-    } else if (o->faults[strspn(o->faults, SEPARATORS)] == '\0' ||
-               cli_each_value(c, "faults", &at) != cli_value(c, "faults")) {
+    } else if (o->faults[strspn(o->faults, SEPARATORS)] == '\0') {
         cli_usage(c, "--faults: expected one list, such as leader,split");
     } else if (seed != NULL && !cli_parse_number(seed, &o->seed)) {
         cli_usage(c, "--seed: expected a number, not '%s'", seed);
@@ -419,9 +417,7 @@ static bool aws_service_add(const struct cli *c, struct dev_options *o, const ch
 static bool aws_services_parse(const struct cli *c, struct dev_options *o)
 {
     const char *list = o->aws_services = option_value(c, "aws-services");
-    unsigned at = 0;
-    if (list != NULL && (list[strspn(list, SEPARATORS)] == '\0' ||
-                         cli_each_value(c, "aws-services", &at) != cli_value(c, "aws-services"))) {
+    if (list != NULL && list[strspn(list, SEPARATORS)] == '\0') {
         cli_usage(c, "--aws-services: expected one list, such as kinesis,dynamodb");
         return false;
     }
@@ -431,11 +427,9 @@ static bool aws_services_parse(const struct cli *c, struct dev_options *o)
 static bool init_parse(const struct cli *c, struct dev_options *o)
 {
     const char *timeout = option_value(c, "init-timeout");
-    unsigned at = 0;
     o->init = option_value(c, "init");
     o->init_timeout_ms = DEFAULT_INIT_TIMEOUT_MS;
-    if ((o->init != NULL && o->init[0] == '\0') ||
-        cli_each_value(c, "init", &at) != cli_value(c, "init")) {
+    if (o->init != NULL && o->init[0] == '\0') {
         cli_usage(c, "--init: expected one path. To run several files, put them in a directory");
     } else if (timeout != NULL && (!units_parse_duration(timeout, 1000, &o->init_timeout_ms) ||
                                    o->init_timeout_ms == 0)) {

@@ -50,7 +50,7 @@ check "a file as the directory" \
 if [ "$(id -u)" -eq 0 ]; then
     install -d -m 755 "$shared/sudo" "$shared/sudo/node-data"
     check "a directory left by another user" fails_with 'node-data: it belongs to another user' \
-        "${command[@]}" --dir "$shared/sudo" "${ports[@]}"
+        "${user[@]}" "$shared/bin/sluice" dev --dir "$shared/sudo" "${ports[@]}"
 fi
 
 # ---- jobs ----

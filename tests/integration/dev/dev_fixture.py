@@ -184,7 +184,7 @@ def test_kafka_port():
     for options, expected in [
         ([*fixed, "--kafka-port", "0"], False),
         (["--port", "0", "--kafka-port", "off"], False),
-        ([*fixed, "--console-port", "0", "--kafka-port", "0"], True),
+        ([*fixed[:-2], "--console-port", "0", "--kafka-port", "0"], True),
     ]:
         with dev("--temporary", "--queries", "off", *options) as report:
             equal(f"Kafka is served with {options}", "kafka" in report, expected)

@@ -251,7 +251,7 @@ def test_mistakes():
         (1, "1.sh: No such file", ["link"]),
         (1, "not a regular file", ["pipe"]),
         (2, "expected one path", [""]),
-        (2, "expected one path", ["twice", "--init", "link"]),
+        (2, "--init is repeated", ["twice", "--init", "link"]),
         (2, "expected a duration", ["link", "--init-timeout", "0"]),
         (2, "expected always or role", ["link", "--function-endpoints", "on"]),
     ]:
