@@ -5,7 +5,8 @@ static const struct cli_term global_options[] = {
     {"--endpoint LIST", "nodes of the cluster as HOST:PORT,..., of which any one is sufficient "
                         "(default: $SLUICE_ENDPOINTS or 127.0.0.1:4570)"},
     {"--profile NAME", "take the endpoints, the CA and the credentials from this section of "
-                       "~/.config/sluice/profiles, unless an option or a variable gives them"},
+                       "~/.config/sluice/profiles, unless an option or a variable gives them "
+                       "(default: $SLUICE_PROFILE, or the section [default])"},
     {"-o FORMAT", "output format: text (default) or json"},
     {"--help", "show the command groups, or help for a command"},
     {"--version", "show the version"},
@@ -22,8 +23,8 @@ static const struct cli_term value_formats[] = {
 
 static const struct cli_term variables[] = {
     {"SLUICE_ENDPOINTS", "the default for --endpoint"},
-    {"SLUICE_PROFILE", "the default for --profile. It is ignored if you select another cluster "
-                       "with --endpoint or SLUICE_ENDPOINTS"},
+    {"SLUICE_PROFILE", "the default for --profile. It is ignored if --endpoint selects another "
+                       "cluster, and refused if SLUICE_ENDPOINTS does"},
     {"SLUICE_CA", "PEM file with the cluster's CA certificates. If it is set, all connections use "
                   "TLS; otherwise they are not encrypted"},
     {"SLUICE_CERT", "PEM file with your client certificate, which takes precedence over an access "

@@ -17,6 +17,9 @@ static struct {
 
 int cli_choose_profile(const struct cli *c, const char *name)
 {
+    if (selection.option != NULL && strcmp(selection.option, name) != 0) {
+        return cli_refuse_repeated(c, "profile");
+    }
     selection.option = name;
     return name[0] != '\0' ? 0 : cli_usage(c, "--profile requires a name");
 }
@@ -42,13 +45,14 @@ static bool apply_profile(struct cli *c)
         return false;
     }
     if (p->override != NULL) {
-        cli_error("warning: %s overrides profile '%s'", p->override, p->overridden);
+        cli_error("warning: %s overrides profile '%s'", p->override, p->name);
     }
     if (p->name == NULL) {
         return true;
     }
     export_settings(p, PROFILE_ENDPOINTS);
     setenv(PROFILE_VARIABLE, p->name, true);
+    setenv(PROFILE_EXPORTED_VARIABLE, p->name, true);
     c->endpoints = p->values[PROFILE_ENDPOINTS];
     return true;
 }

@@ -7,12 +7,15 @@
 #include <strings.h>
 #include <sys/stat.h>
 
+#include "client/common/endpoint_list.h"
 #include "client/common/text_file.h"
 #include "proto/hello_proof.h"
 #include "proto/util/aws_profile.h"
 #include "proto/util/ini.h"
 #include "proto/util/str.h"
 #include "proto/util/strbuf.h"
+
+#define DEFAULT_PROFILE "default"
 
 enum { FILE_KIB = 1024 };
 
@@ -165,6 +168,15 @@ char *profile_list_names(void)
         profile_file_close(&f);
     }
     return strbuf_detach(&names);
+}
+
+bool profile_has_default(void)
+{
+    char *names = profile_list_names();
+    bool found =
+        str_has_prefix(names, DEFAULT_PROFILE "\n") || strstr(names, "\n" DEFAULT_PROFILE "\n");
+    free(names);
+    return found;
 }
 
 static char *remove_quotes(char *value)
@@ -337,7 +349,8 @@ static void apply_variables(struct profile *p, const struct profile *variables)
         const char *value = variables->values[i];
         bool is_credential = i >= PROFILE_CERT;
         if (is_credential ? count_credentials(variables) > ignored : value != NULL) {
-            if (p->override == NULL && value != NULL && !are_equal_values(value, p->values[i]) &&
+            if (p->override == NULL && i != PROFILE_ENDPOINTS && value != NULL &&
+                !are_equal_values(value, p->values[i]) &&
                 (is_credential ? had_credentials : p->values[i] != NULL)) {
                 p->override = settings[i].variable;
             }
@@ -346,50 +359,39 @@ static void apply_variables(struct profile *p, const struct profile *variables)
     }
 }
 
-static bool lists_share_item(const char *a, const char *b)
-{
-    struct strbuf list = {0};
-    char *copy = xstrdup(a), *rest = copy, item[PATH_MAX];
-    bool shared = false;
-    strbuf_printf(&list, ",%s,", b);
-    while (rest != NULL && !shared) {
-        snprintf(item, sizeof item, ",%s,", strsep(&rest, ","));
-        shared = strstr(list.data, item) != NULL;
-    }
-    strbuf_free(&list);
-    free(copy);
-    return shared;
-}
-
 bool profile_load(struct profile *p, const char *name, const char *endpoints, char err[ERR_MAX])
 {
     const char *selected = get_nonempty_variable(PROFILE_VARIABLE);
+    const char *exported = get_nonempty_variable(PROFILE_EXPORTED_VARIABLE);
+    const char *chosen = name != NULL ? name : selected;
     *p = (struct profile){0};
-    if (name == NULL && selected == NULL) {
+    if (chosen == NULL && !profile_has_default()) {
         return true;
     }
-    if (!read_profile(p, name != NULL ? name : selected, err)) {
+    if (!read_profile(p, chosen != NULL ? chosen : DEFAULT_PROFILE, err)) {
         return false;
     }
-    struct profile variables = read_variables(name != NULL ? selected : NULL);
+    /* Only a profile that this program's caller has named conflicts with other endpoints. */
+    bool is_named = name != NULL || (selected != NULL && !are_equal_values(selected, exported));
+    const char *outer = exported != NULL ? exported : name != NULL ? selected : NULL;
+    struct profile variables = read_variables(is_named ? outer : NULL);
     const char *given = endpoints != NULL ? endpoints : variables.values[PROFILE_ENDPOINTS];
-    p->has_other_endpoints =
-        given != NULL && !lists_share_item(given, p->values[PROFILE_ENDPOINTS]);
+    p->has_other_endpoints = given != NULL && strcmp(given, p->values[PROFILE_ENDPOINTS]) != 0 &&
+                             !endpoint_lists_overlap(given, p->values[PROFILE_ENDPOINTS]);
     if (endpoints != NULL) {
         set_value(p, PROFILE_ENDPOINTS, endpoints);
         set_value(&variables, PROFILE_ENDPOINTS, NULL);
     }
     apply_variables(p, &variables);
     profile_free(&variables);
-    bool conflicts = p->has_other_endpoints && endpoints == NULL;
-    if (name == NULL && p->has_other_endpoints) {
-        profile_free(p);
-        p->override = conflicts ? settings[PROFILE_ENDPOINTS].variable : NULL;
+    if (p->has_other_endpoints && endpoints == NULL && is_named) {
+        return err_fail(err, "SLUICE_ENDPOINTS selects another cluster than profile '%s'; unset %s",
+                        chosen, name != NULL ? "it" : "it or " PROFILE_VARIABLE);
     }
-    p->overridden = p->name != NULL ? p->name : selected;
-    return name == NULL || !conflicts ||
-           err_fail(err, "SLUICE_ENDPOINTS selects another cluster than profile '%s'; unset it",
-                    name);
+    if (p->has_other_endpoints && name == NULL) {
+        profile_free(p);
+    }
+    return true;
 }
 
 bool profile_add_aws_key(struct profile *p)

@@ -10,6 +10,8 @@
 #include "proto/util/err.h"
 
 #define PROFILE_VARIABLE "SLUICE_PROFILE"
+/* The profile whose settings a parent process has put into the variables. */
+#define PROFILE_EXPORTED_VARIABLE "SLUICE_EXPORTED_PROFILE"
 
 enum profile_setting {
     PROFILE_ENDPOINTS,
@@ -29,17 +31,16 @@ struct profile {
     /* The values in effect, including those of variables. An absent one is NULL. */
     char *values[PROFILE_SETTINGS];
     const char *override;     /* the first variable that replaces a setting, or NULL */
-    const char *overridden;   /* with `override`, the profile's name, even if it does not apply */
     bool has_other_endpoints; /* none of the endpoints in effect is the profile's own */
 };
 
 /* Returns the name of a setting's variable. */
 const char *profile_get_variable(enum profile_setting setting);
 
-/* Loads the profile `name`, or for NULL that of PROFILE_VARIABLE. `endpoints` is the caller's
- * option, or NULL. The variable's profile does not apply if other endpoints are given and none of
- * them is its own, and `name` is refused if SLUICE_ENDPOINTS gives such endpoints. Returns false
- * with a message in `err`. Call profile_free() either way. */
+/* Loads the profile `name`, or for NULL that of PROFILE_VARIABLE, or else [default]. `endpoints` is
+ * the caller's option, or NULL. Without `name`, no profile applies if the endpoints are those of
+ * another cluster. If SLUICE_ENDPOINTS gives such endpoints, a profile is refused, unless it is the
+ * default or inherited. Returns false with a message in `err`. Call profile_free() either way. */
 bool profile_load(struct profile *p, const char *name, const char *endpoints, char err[ERR_MAX]);
 /* Adds the access key of AWS_PROFILE, unless the profile or the environment has credentials.
  * Returns true if it did. Anything else is no error, because the cluster may not need a key. */
@@ -50,5 +51,6 @@ void profile_free(struct profile *p);
 
 /* Returns the names of all profiles, each with a newline. The caller frees the result. */
 char *profile_list_names(void);
+bool profile_has_default(void);
 
 #endif

@@ -71,9 +71,14 @@ reaches open "--endpoint wins" sluice --profile dev --endpoint "$open"
 quiet "--endpoint"
 status "two clusters are refused" 1 env SLUICE_ENDPOINTS="$open" sluice --profile dev stream list
 told "with the cause" "SLUICE_ENDPOINTS selects another cluster than profile 'dev'"
-reaches open "a script for another cluster gets no CA" \
-    env SLUICE_PROFILE=prod SLUICE_ENDPOINTS="$open" sluice
-told "with a warning" "SLUICE_ENDPOINTS overrides profile 'prod'"
+status "also for the variable" 1 env SLUICE_PROFILE=prod SLUICE_ENDPOINTS="$open" sluice stream list
+told "with the remedy" "than profile 'prod'; unset it or SLUICE_PROFILE"
+reaches open "--endpoint for another cluster gets no CA" \
+    env SLUICE_PROFILE=prod sluice --endpoint "$open"
+reaches dev "another spelling of a node" \
+    env SLUICE_PROFILE=dev sluice --endpoint "LocalHost:${dev##*:}"
+status "two profiles" 2 sluice --profile dev --profile prod stream list
+status "two endpoints" 2 sluice --endpoint "$dev" --endpoint "$open" stream list
 reaches prod "one node of the profile" env SLUICE_PROFILE=prod sluice --endpoint "$prod"
 status "a key in the environment wins" 1 \
     env AWS_ACCESS_KEY_ID="$prod_key" AWS_SECRET_ACCESS_KEY="$prod_secret" \
@@ -106,6 +111,10 @@ status "a record" 0 sluice --profile dev put dev <<<one
 same "a program inherits the profile, and can choose another" "$dev one prod" "$(run_child \
     'echo "$SLUICE_ENDPOINTS"; sluice get dev; sluice --profile prod -o json stream list |
     jq -r .[].name' sluice --profile dev | xargs)"
+same "also with a variable" "prod open" "$(run_child \
+    "{ SLUICE_PROFILE=prod sluice -o json stream list
+    SLUICE_ENDPOINTS=$open sluice -o json stream list; } | jq -r .[].name" \
+    sluice --profile dev | xargs)"
 same "it does not inherit the key of AWS_PROFILE" "none one" "$(run_child \
     'echo "${AWS_ACCESS_KEY_ID:-none}"; sluice get dev' \
     env AWS_PROFILE=sandbox SLUICE_ENDPOINTS="$dev" sluice | xargs)"
@@ -128,6 +137,14 @@ same "its output is as before" 0 "$(grep -c Cluster "$work/err")"
 status "on a terminal" 1 python3 "$root/tests/lib/on_terminal.py" n \
     "$sluice" --endpoint "$open" user delete ann
 told "a terminal" "Cluster: $open"
+
+# ---- the default profile ----
+sed -i 's/^\[prod\]/[default]/' "$file"
+reaches prod "no selection" env -u SLUICE_ENDPOINTS sluice
+reaches prod "one of its nodes" sluice --endpoint "$prod"
+reaches dev "another profile" sluice --profile dev
+reaches open "another cluster" env SLUICE_ENDPOINTS="$open" sluice
+quiet "another cluster"
 
 # ---- mistakes ----
 refuses() { # MESSAGE TEXT

@@ -13,6 +13,7 @@
 #include <unistd.h>
 
 #include "client/cli/cli.h"
+#include "client/common/profile.h"
 #include "proto/util/str.h"
 
 enum { FREE_PORT_ATTEMPTS = 16 };
@@ -321,7 +322,8 @@ const char *dev_variable(const char *name, const char *otherwise)
 bool dev_environment_reset(const char *endpoint)
 {
     bool matches = strcmp(dev_variable("SLUICE_ENDPOINTS", DEV_HOST ":4570"), endpoint) == 0 &&
-                   dev_variable("SLUICE_CA", dev_variable("SLUICE_PROFILE", NULL)) == NULL;
+                   dev_variable("SLUICE_CA", dev_variable("SLUICE_PROFILE", NULL)) == NULL &&
+                   !profile_has_default();
     /* Query engines run in the root directory, where a relative path would not resolve. */
     char duckdb[PATH_MAX];
     if (realpath(dev_variable("SLUICE_DUCKDB", ""), duckdb) != NULL) {

@@ -9,6 +9,7 @@
 #include <unistd.h>
 
 #include "client/cli/login/login_impl.h"
+#include "client/common/endpoint_list.h"
 #include "client/common/text_file.h"
 #include "proto/util/str.h"
 
@@ -51,26 +52,6 @@ bool login_load(struct login *l)
     return valid;
 }
 
-struct endpoint_search {
-    const char *list, *host;
-    uint16_t port;
-    bool found;
-};
-
-static void compare_endpoint(void *arg, const char *host, uint16_t port)
-{
-    struct endpoint_search *s = arg;
-    s->found = s->found || (port == s->port && strcmp(host, s->host) == 0);
-}
-
-static void search_endpoint(void *arg, const char *host, uint16_t port)
-{
-    struct endpoint_search *s = arg;
-    s->host = host;
-    s->port = port;
-    sluice_endpoints_each(s->list, compare_endpoint, s);
-}
-
 bool login_find(const struct cli *c, struct login *l)
 {
     const char *state = getenv("XDG_STATE_HOME"), *home = getenv("HOME");
@@ -82,24 +63,24 @@ bool login_find(const struct cli *c, struct login *l)
                  has_state ? "" : "/.local/state") >= (int)sizeof directory) {
         return false;
     }
-    struct endpoint_search search = {.list = login_get_endpoints(c)};
+    bool found = false;
     DIR *d = opendir(directory);
-    for (const struct dirent *e; d != NULL && !search.found && (e = readdir(d)) != NULL;) {
+    for (const struct dirent *e; d != NULL && !found && (e = readdir(d)) != NULL;) {
         snprintf(l->path, sizeof l->path, "%s/%s", directory, e->d_name);
         if (strchr(e->d_name, '.') == NULL && login_load(l)) {
-            sluice_endpoints_each(login_get(l, "endpoints"), search_endpoint, &search);
+            found = endpoint_lists_overlap(login_get(l, "endpoints"), login_get_endpoints(c));
         }
     }
     if (d != NULL) {
         closedir(d);
     }
-    if (!search.found) {
+    if (!found) {
         json_decref(l->fields);
         l->fields = NULL;
         snprintf(l->path, sizeof l->path, "%s/%llu-%d", directory,
                  (unsigned long long)login_now_ms(), getpid());
     }
-    return search.found;
+    return found;
 }
 
 int login_lock(const struct login *l, char err[ERR_MAX])

@@ -47,7 +47,7 @@ bool native_load_profile(struct profile *p, const char *name, struct sluice_clie
         native_raise(SLUICE_E_INVALID, err);
     } else if (p->override != NULL) {
         ok = PyErr_WarnFormat(PyExc_RuntimeWarning, 1, "%s overrides profile '%s'", p->override,
-                              p->overridden) == 0;
+                              p->name) == 0;
     }
     if (!ok) {
         profile_free(p);
