@@ -72,7 +72,8 @@ void partition_link_position(struct partition_link *link, const struct map_shard
     m.time_ms = time_ms;
     m.accepts = BATCH_ACCEPTS_SPARSE;
     m.uncommitted = link->uncommitted;
-    m.log_only = kind != SLUICE__POSITION__KIND__AT_TIMESTAMP;
+    m.log_only =
+        kind != SLUICE__POSITION__KIND__AT_TIMESTAMP && kind != SLUICE__POSITION__KIND__AT_TIME;
     const struct front_shard_request request = {.kind = FRAME_POSITION, .message = &m.base};
     partition_link_send(link, &request, cb);
 }

@@ -288,6 +288,7 @@ static int send_change(struct cli *c, Sluice__KafkaGroupChange m, size_t n_start
                        const struct group_move *moves, Sluice__KafkaGroupChangeReply **out)
 {
     m.stream = moves != NULL ? moves[0].stream : m.stream;
+    m.start = m.arrival_ms != 0 ? NULL : m.start;
     int status = cli_request(c, FRAME_KAFKA_GROUP_CHANGE, &m.base, NULL, out);
     for (size_t i = 1; status == CLI_DONE && i < n_starts; i++) {
         Sluice__KafkaGroupChangeReply *all = *out, *next = NULL;
@@ -339,6 +340,7 @@ static int reset_or_preview(struct cli *c, Sluice__KafkaGroupChange *m, size_t n
     }
     struct group_plan plan = {
         .group = c->words[0], .stream = m->stream, .starts = m->start, .n_starts = n_starts};
+    plan.by_arrival = m->arrival_ms != 0;
     int status = group_plan_make(c, &plan);
     status = status == CLI_DONE ? group_plan_print(c, &plan) : status;
     group_plan_free(&plan);
@@ -401,6 +403,11 @@ static int run_reset(struct cli *c)
     if (!cli_named(c, 0, "group")) {
         return CLI_USAGE;
     }
+    const char *timestamp = cli_value(c, "timestamp");
+    if (timestamp != NULL && (cli_value(c, "start") != NULL || cli_value(c, "shift") != NULL ||
+                              cli_value(c, "offsets") != NULL)) {
+        return cli_usage(c, "--timestamp cannot be combined with --start, --shift or --offsets");
+    }
     if (cli_value(c, "offsets") != NULL && cli_value(c, "shift") == NULL) {
         return set_offsets(c, &m);
     }
@@ -411,6 +418,14 @@ static int run_reset(struct cli *c)
         return shift_offsets(c, &m, cli_value(c, "shift"));
     }
     m.start = &start;
+    if (timestamp != NULL) {
+        start.kind = SLUICE__POSITION__KIND__AT_TIME;
+        if (cli_resembles_offset(timestamp) || !cli_parse_time(c, timestamp, &start.time_ms)) {
+            return cli_usage(c, "--timestamp: expected a time: " MOMENT_FORMS);
+        }
+        return cli_time_is_past(c, "timestamp", start.time_ms) ? reset_or_preview(c, &m, 1)
+                                                               : CLI_USAGE;
+    }
     if (cli_value(c, "start") == NULL) {
         return cli_usage(c, "--start is required: oldest, latest or a time");
     }
@@ -418,7 +433,11 @@ static int run_reset(struct cli *c)
         return cli_usage(c, "--start takes a time, not an offset; to set an offset, use "
                             "--offsets PARTITION:OFFSET");
     }
-    return cli_start_position(c, &start) ? reset_or_preview(c, &m, 1) : CLI_USAGE;
+    if (!cli_start_position(c, &start)) {
+        return CLI_USAGE;
+    }
+    m.arrival_ms = start.time_ms;
+    return reset_or_preview(c, &m, 1);
 }
 
 static int run_delete(struct cli *c)
@@ -456,7 +475,8 @@ const struct cli_command cli_group_reset = {
     1,
     1,
     "Move a Kafka group to another position. The group must have no members.",
-    {{"start", "POSITION", "the new position: oldest, latest, or a producer time: " MOMENT_FORMS},
+    {{"start", "POSITION", "the new position: oldest, latest, or an arrival time: " MOMENT_FORMS},
+     {"timestamp", "TIME", "instead of --start: a producer timestamp, as in Kafka's tools"},
      {"stream", "STREAM", "reset only this stream, and create the group if necessary"},
      {"offsets", "PARTITION:OFFSET,...", "instead of --start: set these offsets in --stream"},
      {"shift", "N",

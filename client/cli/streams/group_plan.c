@@ -12,6 +12,7 @@ struct partition_view {
     struct cli *cli;
     const Sluice__StreamInfo *stream; /* with the ends of its shards */
     uint32_t partition;
+    bool by_arrival;
     int64_t start, end; /* -1 if the partition has no shard */
 };
 
@@ -87,7 +88,8 @@ static int search_shard(const struct partition_view *v, uint32_t shard, uint64_t
     Sluice__Position m = SLUICE__POSITION__INIT;
     Sluice__PositionReply *reply;
     m.shard = shard;
-    m.kind = SLUICE__POSITION__KIND__AT_TIMESTAMP;
+    m.kind = v->by_arrival ? SLUICE__POSITION__KIND__AT_TIME : SLUICE__POSITION__KIND__AT_TIMESTAMP;
+    m.accepts = v->by_arrival ? BATCH_ACCEPTS_SPARSE : 0;
     m.time_ms = time_ms;
     const struct sluice_call_options call = {.stream = v->stream->name, .shard = shard};
     int status = cli_request(c, FRAME_POSITION, &m.base, &call, &reply);
@@ -98,7 +100,7 @@ static int search_shard(const struct partition_view *v, uint32_t shard, uint64_t
     bool exists = reply->offset < reply->end_offset;
     struct time_scan scan = {
         .cli = c, .time_ms = (int64_t)time_ms, .found = CLI_NO_OFFSET, .done = !exists};
-    if (exists && reply->timestamp_ms >= scan.time_ms) {
+    if (exists && (v->by_arrival || reply->timestamp_ms >= scan.time_ms)) {
         scan.found = reply->offset;
     } else if (exists) {
         const struct sluice_reader_options o = {.no_follow = true,
@@ -199,7 +201,7 @@ static int plan_stream(struct cli *c, struct group_plan *plan, const Sluice__Kaf
         return status;
     }
     cli_ask_ends(c, reply->stream);
-    struct partition_view v = {.cli = c, .stream = reply->stream};
+    struct partition_view v = {.cli = c, .stream = reply->stream, .by_arrival = plan->by_arrival};
     for (; v.partition < v.stream->partitions && status == CLI_DONE; v.partition++) {
         status = plan_partition(plan, &v, find_committed(g, &v));
     }

@@ -15,6 +15,7 @@ struct group_plan {
     /* The caller sets these, and zeroes the rest. */
     const char *group, *stream;     /* `stream` is "" for all streams of the group */
     const Sluice__Position *starts; /* one position, or offsets of partitions; NULL for `shift` */
+    bool by_arrival;                /* a time in `starts` is not a producer timestamp */
     size_t n_starts;
     int64_t shift;
 

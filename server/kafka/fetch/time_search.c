@@ -63,7 +63,7 @@ static void use_shard_result(struct time_search *t)
 {
     if (t->offset < 0) {
         finish_without_match(t);
-    } else if (t->timestamp_ms < t->time_ms) {
+    } else if (t->timestamp_ms < t->time_ms && !t->by_arrival) {
         scan_from(t, (uint64_t)t->offset);
     } else {
         t->cb(t, 0);
@@ -76,6 +76,13 @@ static void on_copy_searched(struct partition_link *link, const struct front_sha
     const Sluice__CompactionReply *copy = (const Sluice__CompactionReply *)r->reply;
     if (r->code != 0) {
         t->cb(t, r->code);
+    } else if (t->by_arrival) {
+        const struct map_shard *first = partition_link_shard_from(link, 0);
+        uint64_t offset = max_u64(copy->arrival_offset, t->start);
+        if (offset < copy->end && (first == NULL || offset < first->base)) {
+            t->offset = (int64_t)offset;
+        }
+        t->cb(t, 0);
     } else if (max_u64(copy->time_offset, t->start) < min_u64(copy->end, (uint64_t)t->offset)) {
         scan_from(t, copy->time_offset);
     } else {
@@ -92,8 +99,10 @@ static void on_shard_searched(struct partition_link *link, const struct front_sh
         return;
     }
     t->shards_lack_copy |= !reply->reads_copy;
-    if (reply->offset < reply->end_offset && t->base + reply->offset >= t->start) {
-        t->offset = (int64_t)(t->base + reply->offset);
+    uint64_t found = t->base + reply->offset;
+    found = t->by_arrival ? max_u64(found, t->start) : found;
+    if (found < t->base + reply->end_offset && found >= t->start) {
+        t->offset = (int64_t)found;
         t->timestamp_ms = reply->timestamp_ms;
     }
     if (!link->uncommitted && reply->unstable > 0 && t->base + reply->end_offset >= t->start) {
@@ -117,8 +126,9 @@ static bool query_next_shard(struct time_search *t, Sluice__Position__Kind kind,
 
 static void search_shards(struct time_search *t)
 {
-    if (t->offset < 0 &&
-        query_next_shard(t, SLUICE__POSITION__KIND__AT_TIMESTAMP, on_shard_searched)) {
+    const Sluice__Position__Kind kind =
+        t->by_arrival ? SLUICE__POSITION__KIND__AT_TIME : SLUICE__POSITION__KIND__AT_TIMESTAMP;
+    if (t->offset < 0 && query_next_shard(t, kind, on_shard_searched)) {
         return;
     }
     const struct map_shard *copy = partition_link_copy(&t->read.link);
@@ -184,6 +194,13 @@ void time_search_start(struct time_search *search, const struct partition_link *
                                                   KAFKA_OFFSETS_RANGE, !link->uncommitted};
     search->range =
         kafka_offsets_query(link->lane, link->client, &request, on_search_range, search);
+}
+
+void time_search_start_by_arrival(struct time_search *search, const struct partition_link *link,
+                                  int64_t time_ms, time_search_cb cb)
+{
+    time_search_start(search, link, time_ms, cb);
+    search->by_arrival = true;
 }
 
 void time_search_cancel(struct time_search *search)

@@ -225,8 +225,8 @@ static void on_offsets(const struct kafka_offsets *result, void *user)
             l, c->exchange.client, c->stream_ids[c->topic], (uint32_t)c->partition);
         c->end = result->end;
         env_timer_start_ms(&c->search_timeout, FRONT_SHARD_TIMEOUT_MS);
-        time_search_start(&c->search, &link, (int64_t)min_u64(start->time_ms, INT64_MAX),
-                          on_time_found);
+        (c->message->arrival_ms != 0 ? time_search_start_by_arrival : time_search_start)(
+            &c->search, &link, (int64_t)min_u64(start->time_ms, INT64_MAX), on_time_found);
     }
 }
 
@@ -328,6 +328,9 @@ static const char *find_invalid_field(const Sluice__KafkaGroupChange *m)
     if (m->metadata.len > KAFKA_GROUP_METADATA_MAX) {
         return "an offset's metadata must not exceed 4,096 bytes";
     }
+    if (m->arrival_ms != 0) {
+        return m->start != NULL ? "a reset takes either start or arrival_ms" : NULL;
+    }
     if (m->start != NULL && m->start->kind == SLUICE__POSITION__KIND__AT_OFFSET) {
         return m->stream[0] == '\0' ? "a reset to an offset needs a stream" : NULL;
     }
@@ -341,6 +344,12 @@ static void start_change(struct kafka_group_change *c)
 {
     Sluice__KafkaGroupChange *m = c->message;
     struct lane *l = c->request->home;
+    if (m->arrival_ms != 0 && m->start == NULL) {
+        m->start = xmalloc(sizeof *m->start);
+        sluice__position__init(m->start);
+        m->start->kind = SLUICE__POSITION__KIND__AT_TIME;
+        m->start->time_ms = m->arrival_ms;
+    }
     c->exchange = (struct kafka_group_exchange){
         .caller = {l, c->request->caller, m->account},
         .client = front_client_open_for_lane(l, c->request->caller, m->account),

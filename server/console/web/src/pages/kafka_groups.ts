@@ -122,7 +122,12 @@ const resetGroup = (group: string): Promise<boolean> =>
     `Reset the position of ${group}?`,
     "Reset position",
     "This replaces the committed offsets of all partitions.",
-    (start) => call("kafka_group_change", { group, change: "RESET", start }),
+    (start) =>
+      call("kafka_group_change", {
+        group,
+        change: "RESET",
+        ...(start.time_ms ? { arrival_ms: start.time_ms } : { start }),
+      }),
   );
 
 async function deleteGroup(group: string): Promise<void> {
