@@ -195,12 +195,23 @@ static int authorize_locally(const struct console_call *k, uint8_t kind, const P
 
 /* ---- requests to a worker ---- */
 
+static bool is_cut_by_default(const Sluice__Statement *m, const Sluice__StatementReply *reply)
+{
+    return (reply->cut == SLUICE__STATEMENT_REPLY__CUT__ROWS && m->rows == 0) ||
+           (reply->cut == SLUICE__STATEMENT_REPLY__CUT__BYTES && m->bytes == 0);
+}
+
 static void on_work_result(void *arg, struct work_result *r)
 {
     struct api_call *a = arg;
     a->work = NULL;
     if (r->code != 0) {
         console_fail(a->call, r->code, r->err, NULL);
+    } else if (a->kind == FRAME_STATEMENT &&
+               is_cut_by_default((const Sluice__Statement *)a->message,
+                                 (const Sluice__StatementReply *)r->reply)) {
+        console_fail(a->call, SLUICE_E_TOO_LARGE, "the result exceeds 10,000 rows or 6 MiB",
+                     "select less, or set 'rows' or 'bytes' to the part that you want");
     } else {
         reply_with_payload(a->call, r->reply, r->payload, r->len);
     }

@@ -82,7 +82,11 @@ PATH=$build:$PATH stories work
 endless='SELECT count(*) FROM range(100000000000) a(x) WHERE hash(x) = 1'
 check "rows are cut off" answers 'id 1 2 3' --rows 3 'SELECT id FROM a ORDER BY id'
 check "as is told" grep -q 'truncated at 3 rows' "$work/complaint"
-check "bytes are, at a row's end" [ "$("$sluice" sql --remote --format csv "SELECT repeat('x', 1000000) AS x FROM range(10)" 2>/dev/null | wc -lc | tr -s ' ')" = ' 7 6000015' ]
+check "but only on request" exits 1 "$sluice" sql --remote 'FROM range(10001)'
+check "the advice" \
+    [ "$("$sluice" sql --remote --rows 20000 --format json 'FROM range(10001)' | wc -l)" = 10001 ]
+check "bytes never are" \
+    exits 1 "$sluice" sql --remote --rows 10 "SELECT repeat('x', 1000000) AS x FROM range(10)"
 check "one that takes too long ends" exits 1 "$sluice" sql --remote --timeout 1 "$endless"
 check "as is told" says 'took longer than 1 s'
 check "one that needs too much memory ends" exits 1 "$sluice" sql --remote --memory 64 "SELECT max(len(x)) FROM (SELECT list(i) AS x FROM range(100000000) r(i))"

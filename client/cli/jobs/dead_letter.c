@@ -73,7 +73,9 @@ static int run_list(struct cli *c)
                 limit);
         failed_letter_free(l);
     }
-    return dead_letter_reader_close(r);
+    bool is_cut = l != NULL && cli_value(c, "limit") == NULL;
+    status = dead_letter_reader_close(r);
+    return status == CLI_DONE && is_cut ? CLI_FAILED : status;
 }
 
 static void print_letter(const struct cli *c, const struct failed_letter *l)
@@ -307,7 +309,7 @@ const struct cli_command cli_dead_letter_list = {
     0,
     1,
     "List the failed records in a dead-letter stream. Each record is shown with its error.",
-    {JOB_OPTION, SINCE_OPTION, {"limit", "N", "stop after N records (default 1000)"}},
+    {JOB_OPTION, SINCE_OPTION, {"limit", "N", "stop after N records (default: fail beyond 1000)"}},
     run_list};
 const struct cli_command cli_dead_letter_show = {
     "dead-letter",

@@ -69,6 +69,6 @@ const struct cli_command cli_sql_command = {
       "memory limit for statements (default: a quarter of the machine's or container's memory, "
       "up to 1GiB; 256MiB with --remote)"},
      {"remote", NULL, "run the statement on one of the cluster's workers, with your permissions"},
-     {"rows", "N", "with --remote: maximum number of rows (default 10000)"},
+     {"rows", "N", "with --remote: print at most N rows (default: fail beyond 10000)"},
      {"timeout", "DURATION", "with --remote: time limit, up to 5m (default 30s)"}},
     run_sql};

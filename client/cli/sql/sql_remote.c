@@ -51,8 +51,6 @@ static void print_result_warnings(const Sluice__StatementReply *m)
     if (m->cut == SLUICE__STATEMENT_REPLY__CUT__ROWS) {
         fprintf(stderr, "sluice: the result was truncated at %llu rows; raise --rows to see more\n",
                 (unsigned long long)m->rows);
-    } else if (m->cut != SLUICE__STATEMENT_REPLY__CUT__WHOLE) {
-        fputs("sluice: the result was truncated at 6 MiB; select fewer rows or columns\n", stderr);
     }
     if (m->misfit[0] != '\0') {
         fprintf(stderr, "sluice: %s\n", m->misfit);
@@ -66,6 +64,14 @@ static void on_reply(const struct sluice_result *r, void *user)
     a->code = r->code;
     if (r->code == 0 && m->crc != crc32c(0, r->payload, r->payload_len)) {
         a->status = cli_error("the result was corrupted in transit. Run the statement again");
+    } else if (r->code == 0 && m->cut == SLUICE__STATEMENT_REPLY__CUT__BYTES) {
+        a->status = cli_error("sql: the result exceeds the limit of 6 MiB. Select fewer rows or "
+                              "columns, or run the statement without --remote");
+    } else if (r->code == 0 && m->cut != SLUICE__STATEMENT_REPLY__CUT__WHOLE &&
+               cli_value(a->cli, "rows") == NULL) {
+        a->status = cli_error("sql: the result has more than %d rows. Raise that limit with "
+                              "--rows, or run the statement without --remote",
+                              ROWS);
     } else if (r->code == 0) {
         bool written = cli_write(STDOUT_FILENO, r->payload, r->payload_len);
         print_result_warnings(m);

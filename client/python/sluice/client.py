@@ -18,6 +18,9 @@ from ._extras import Headers, Key, collect, encode
 if TYPE_CHECKING:
     from typing_extensions import Self
 
+_READ_MAX = 10_000
+_TOO_LARGE = 11
+
 
 class ShardInfo(NamedTuple):
     shard: int
@@ -139,20 +142,22 @@ class Client:
         shard: int | None = None,
         start: Start = "trim_horizon",
         after: str | None = None,
-        limit: int = 10_000,
+        limit: int | None = None,
     ) -> list[_native.Record]:
-        """Returns up to ``limit`` records that are currently available.
+        """Returns the records that are currently available, or the first ``limit`` of them.
 
         Reads one shard, or all shards with parents before their children. ``after`` is a sequence
         number. To resume, pass the sequence number and the shard of the last record.
+        Without ``limit``, more than 10,000 records raise Error.
         """
         found: list[_native.Record] = []
+        most = _READ_MAX + 1 if limit is None else limit
 
         def each(records: list[_native.Record]) -> bool:
-            found.extend(records[: limit - len(found)])
-            return len(found) < limit
+            found.extend(records[: most - len(found)])
+            return len(found) < most
 
-        if limit > 0:
+        if most > 0:
             with self._connection() as native:
                 _native.client_read(
                     native,
@@ -161,6 +166,9 @@ class Client:
                     position(start, after),
                     each,
                 )
+        if limit is None and len(found) > _READ_MAX:
+            message = f"stream '{stream}' has more than {_READ_MAX:,} records to read; pass a limit"
+            raise Error(_TOO_LARGE, "TOO_LARGE", message)
         return found
 
     def close(self) -> None:

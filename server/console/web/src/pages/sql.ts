@@ -138,7 +138,7 @@ export function sql(where: Where): Page {
       }
       const a = await call<StatementResult>(
         "statement",
-        { text: text.value, format: "JSON", rows: 1000 },
+        { text: text.value, format: "JSON", rows: 1000, bytes: 6 << 20 },
         signal,
       );
       fill(errorView);
