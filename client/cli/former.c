@@ -5,6 +5,8 @@
 static const struct cli_former_option former_options[] = {
     {"get", NULL, "from", "start", NULL},
     {"tail", NULL, "from", "start", NULL},
+    {"get", NULL, "all-shards", "search", "all"},
+    {"tail", NULL, "all-shards", "search", "all"},
     {"consume", NULL, "from", "start", NULL},
     {"transform", NULL, "from", "start", NULL},
     {"app", "reset", "to", "start", NULL},

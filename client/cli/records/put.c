@@ -3,7 +3,6 @@
  * The input comes in large blocks, which the loop cuts into lines and puts; a producer that is full stops the cutting until it is writable again. */
 #include "client/cli/records/input.h"
 
-#include <ctype.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <regex.h>
@@ -13,8 +12,11 @@
 #include <unistd.h>
 
 #include "client/cli/lookup.h"
+#include "client/cli/records/json_input.h"
 #include "client/cli/records/kafka_offsets.h"
 #include "client/cli/records/record_input.h"
+#include "client/cli/records/records_select.h"
+#include "client/cli/records/tombstones.h"
 #include "client/cli/records/unacked.h"
 #include "client/common/lines.h"
 #include "client/common/moment.h"
@@ -36,13 +38,15 @@ struct putting {
     regex_t regex;
     bool by_regex;
     bool deletes; /* each line is the partition key of a delete record */
+    struct tombstones *tombstones; /* where the keys to delete are; may be NULL */
+    struct json_input json_input;
     bool json;    /* each line is a record as `get --format json` prints it */
     struct record_input parsed;  /* the current line, with `json` */
     struct extras_buffer common; /* the extras of every record, without `json` */
     uint64_t key_seed, key_count;
     struct kafka_bases *kafka; /* NULL without --kafka-offsets, or after its failure */
     struct cli_input input;
-    bool eof, told_encoding;
+    bool eof, has_begun;
     bool checked_formats; /* a record looked like JSON, so the stream's formats were requested */
     struct lines lines;
     const char *line; /* cut and not yet taken by the producer */
@@ -233,31 +237,20 @@ static size_t text_len(struct putting *p)
     return p->line_len - cr;
 }
 
-/* Parses the current line into p->parsed. Returns false if it has failed, or if it is blank and
- * therefore counts as acknowledged. */
-static bool parse_json_line(struct putting *p)
+/* Counts the current line, which is not sent. Without `err`, it counts as acknowledged. */
+static void omit_line(struct putting *p, const char *err)
 {
-    char err[ERR_MAX];
     char message[ERR_MAX];
-    record_input_free(&p->parsed);
-    size_t blanks = 0;
-    while (blanks < p->line_len && isspace((unsigned char)p->line[blanks])) {
-        blanks++;
-    }
-    if (blanks < p->line_len && record_input_parse_line(&p->parsed, p->line, p->line_len, err)) {
-        return true;
-    }
     p->n_lines++;
     if (p->rest != NULL) {
         unacked_add(p->rest, p->line, p->line_len);
     }
-    if (blanks == p->line_len) {
+    if (err == NULL) {
         put_done(&(struct sluice_put_result){.producer_user = p}, line_tag(p->n_lines, 0));
-        return false;
+        return;
     }
     err_set(message, "the line %s", err);
     fail_line(p, p->n_lines, SLUICE_E_INVALID, SLUICE_REJECTED, message);
-    return false;
 }
 
 static void on_formats(const struct sluice_result *r, void *user)
@@ -286,7 +279,7 @@ static void check_formats(struct putting *p, const struct sluice_record *r)
 
 static bool put_line(struct putting *p)
 {
-    char spread[16];
+    char spread[16], err[ERR_MAX];
     p->held = p->n_lines - p->acked >= p->waiting_max;
     if (p->held) {
         return false;
@@ -297,14 +290,21 @@ static bool put_line(struct putting *p)
     size_t text = text_len(p);
     struct sluice_record r = {.data = p->line, .data_len = p->crlf ? text : p->line_len, .key = p->key};
     regmatch_t m[2] = {{.rm_so = 0, .rm_eo = (regoff_t)text}, {.rm_so = -1}};
-    const struct batch_extras *x = p->json ? &p->parsed.buffer.extras : &p->common.extras;
-    if (p->json) {
-        if (!parse_json_line(p)) {
+    struct batch_extras x = p->common.extras;
+    if (json_input_skips(&p->json_input, p->line, p->line_len)) {
+        omit_line(p, NULL);
+        return true;
+    } else if (p->json) {
+        record_input_free(&p->parsed);
+        if (!record_input_parse_line(&p->parsed, p->line, p->line_len, err)) {
+            omit_line(p, err);
             return true;
         }
         r = p->parsed.record;
+        x = p->parsed.buffer.extras;
     } else if (p->deletes) {
         r = (struct sluice_record){.key = p->line, .key_len = text, .data = ""};
+        tombstones_route(p->tombstones, &r, &x);
     } else if (p->key != NULL) {
         r.key_len = strlen(p->key);
     } else if (p->by_regex && regexec(&p->regex, p->line, 2, m, REG_STARTEND) == 0) {
@@ -317,7 +317,7 @@ static bool put_line(struct putting *p)
         r.key_len = spread_key(p, spread);
     }
     check_formats(p, &r);
-    int code = sluice_producer_put_extras(p->producer, &r, x, put_done,
+    int code = sluice_producer_put_extras(p->producer, &r, &x, put_done,
                                           line_tag(p->n_lines + 1, r.data_len));
     if (code == SLUICE_E_BUSY) {
         if (r.key == spread) {
@@ -337,10 +337,13 @@ static bool put_line(struct putting *p)
     return true;
 }
 
-static void tell_encoding(struct putting *p)
+static void check_first_block(struct putting *p, const char *data, size_t n)
 {
     enum encoding_kind kind = input_encoding(&p->input);
-    p->told_encoding = true;
+    p->has_begun = true;
+    if (!p->json && !p->deletes && !p->input.raw && !json_input_begin(&p->json_input, data, n)) {
+        fail_line(p, 1, SLUICE_E_INVALID, SLUICE_REJECTED, JSON_INPUT_REFUSAL);
+    }
     if (kind == ENCODING_UTF8) {
         note(p, "removed the byte order mark at the start of the input (use --raw to keep it)");
     } else if (kind != ENCODING_BYTES) {
@@ -352,7 +355,7 @@ static void tell_encoding(struct putting *p)
 /* The next line of the input into p->line, if there is one. False: it comes later. */
 static bool read_line(struct putting *p)
 {
-    while (!p->has_line && !p->eof) {
+    while (!p->has_line && !p->eof && !p->stop) {
         int got = lines_next(&p->lines, &p->line, &p->line_len);
         if (got < 0) {
             fail_line(p, p->n_lines + 1, SLUICE_E_TOO_LARGE, SLUICE_REJECTED,
@@ -374,8 +377,8 @@ static bool read_line(struct putting *p)
             p->has_line = lines_last(&p->lines, &p->line, &p->line_len) == 1;
         } else if (!p->has_line) {
             lines_feed(&p->lines, data, n);
-            if (!p->told_encoding) {
-                tell_encoding(p);
+            if (!p->has_begun) {
+                check_first_block(p, data, n);
             }
         }
     }
@@ -548,19 +551,10 @@ static int put(struct cli *c)
     p->key = cli_value(c, "key");
     const char *re = cli_value(c, "key-regex"), *file = c->n_words > 1 ? c->words[1] : "-";
     uint64_t timeout_s;
-    if (p->key != NULL && re != NULL) {
-        return cli_usage(c, "--key cannot be combined with --key-regex");
-    }
+    bool by_hash;
     p->deletes = cli_flag(c, "delete");
-    if (p->deletes && (p->key != NULL || re != NULL)) {
-        return cli_usage(
-            c,
-            "--delete reads one key per line, so it cannot be combined with --key or --key-regex");
-    }
-    if (p->key != NULL && (p->key[0] == '\0' || strlen(p->key) > BATCH_KEY_MAX)) {
-        return cli_usage(c, "--key: expected 1 to %d bytes", BATCH_KEY_MAX);
-    }
-    if (parse_record_options(p, c) != CLI_DONE) {
+    if (parse_record_options(p, c) != CLI_DONE ||
+        records_parse_search(c, "delete", &by_hash) != CLI_DONE) {
         return CLI_USAGE;
     }
     if (!cli_duration_in(c, "timeout", UNITS_SECOND_MS, 120, 0, 1000000000, &timeout_s)) {
@@ -593,7 +587,8 @@ static int put(struct cli *c)
     p->key_seed = env_random_u64(c->env);
     p->kafka = kafka_offsets_open(c);
     p->input.env = c->env;
-    input_open(&p->input);
+    p->json_input.is_declared =
+        p->json || (!p->deletes && !p->input.raw && json_input_is_named(file));
     lines_init(&p->lines, (size_t)LINE_MAX_BYTES * (p->json ? JSON_EXPANSION : 1));
     p->lines.whole = cli_flag(c, "whole");
     bool typed = isatty(p->input.fd) == 1;
@@ -601,6 +596,16 @@ static int put(struct cli *c)
     if (typed) {
         note(p, "type %s; press Ctrl-D to finish",
              p->lines.whole ? "the record" : "one record per line");
+    }
+    int status = p->deletes && !by_hash
+                     ? tombstones_prepare(c, &p->input, &p->common.extras, &p->tombstones)
+                     : CLI_DONE;
+    input_open(&p->input);
+    if (status != CLI_DONE) {
+        if (rest != NULL) {
+            write_rest(p, rest);
+        }
+        _exit(status);
     }
     p->start_ns = env_now_ns(c->env);
     client_set_builtin_timeouts(c->client, cli_value(c, "timeout") == NULL);
@@ -629,7 +634,7 @@ static int put(struct cli *c)
     p->flushing = true; /* what ends now starts nothing any more */
     p->throttled = throttled(p);
     sluice_producer_close(p->producer); /* tells the outcome of what is still under way */
-    int status = report(p);
+    status = report(p);
     if (rest != NULL && status != CLI_DONE) {
         write_rest(p, rest);
     }
@@ -642,6 +647,7 @@ static int put(struct cli *c)
         regfree(&p->regex);
     }
     record_input_free(&p->parsed);
+    tombstones_free(p->tombstones);
     kafka_offsets_close(p->kafka);
     extras_buffer_free(&p->common);
     unacked_close(p->rest);
@@ -670,7 +676,10 @@ const struct cli_command cli_put_command = {
       "extract the key from each line with this extended regular expression: the first group, or "
       "the whole match if there is no group"},
      {"delete", NULL,
-      "treat each line as a partition key, and write a delete record (empty data) for it"},
+      "treat each line as a key, and write a delete record (empty data) for it"},
+     {"search", "all|hash",
+      "with --delete: read the stream to find each key's partitions (default), or assume that the "
+      "key is where this command would write it"},
      {"null", NULL, "with --delete: write null values, which are tombstones for Kafka clients"},
      {"header", "NAME[=VALUE]", "add a header to each record; can be repeated"},
      {"timestamp", "TIME", "set the producer timestamp of each record: " MOMENT_FORMS},
@@ -685,5 +694,5 @@ const struct cli_command cli_put_command = {
       "as the input"},
      {"zstd", NULL, "compress with zstd instead of LZ4"},
      {"crlf", NULL, "lines end with CR LF; remove both characters"},
-     {"raw", NULL, "do not convert the input from UTF-16 or remove its byte order mark"}},
+     {"raw", NULL, "store each line as it is, even in UTF-16, formatted JSON or blank JSON lines"}},
     put};

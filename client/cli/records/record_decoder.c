@@ -7,6 +7,7 @@
 #include <unistd.h>
 
 #include "client/common/stream_schemas.h"
+#include "client/formats/decoded_record.h"
 #include "client/formats/formats_message.h"
 #include "proto/message.h"
 #include "proto/util/json_escape.h"
@@ -20,7 +21,8 @@ struct record_decoder {
     char *stream;
     Sluice__RecordFormats *formats;
     struct format_decoder *decoder;
-    struct sluice *client; /* opened for the first schema */
+    struct format_decoder *events; /* for KEY_CONVERTED, or NULL */
+    struct sluice *client;         /* opened for the first schema */
     uint64_t failed;
 };
 
@@ -29,7 +31,8 @@ bool record_decoder_open(const struct record_decoder_options *o, const Sluice__S
 {
     const Sluice__RecordFormats *f = stream->formats;
     *out = NULL;
-    if (!record_formats_are_encoded(f) || (!o->json && f->values == PLAIN)) {
+    if (o->keys ? f == NULL || (f->keys == PLAIN && !f->debezium)
+                : !record_formats_are_encoded(f) || (!o->json && f->values == PLAIN)) {
         return true;
     }
     char err[ERR_MAX];
@@ -45,6 +48,10 @@ bool record_decoder_open(const struct record_decoder_options *o, const Sluice__S
                                     .stream = xstrdup(stream->name),
                                     .formats = message_clone(&f->base),
                                     .decoder = decoder};
+    if (o->keys && f->debezium) {
+        const struct format_spec events = format_spec_from_message(f);
+        (*out)->events = format_decoder_open(&events, err);
+    }
     return true;
 }
 
@@ -61,6 +68,7 @@ void record_decoder_close(struct record_decoder *d)
         sluice_disconnect(d->client);
     }
     format_decoder_close(d->decoder);
+    format_decoder_close(d->events);
     sluice__record_formats__free_unpacked(d->formats, NULL);
     free(d->stream);
     free(d);
@@ -109,6 +117,33 @@ static enum schema_result get_schema(void *arg, uint32_t id, Sluice__Schema **ou
     enum schema_result result = request_schema(d, id, out, err);
     sigaction(SIGINT, &previous, NULL);
     return result;
+}
+
+bool record_decoder_get_key(struct record_decoder *d, enum key_form form,
+                            const struct batch_record *r, const struct batch_extras *x,
+                            struct text_span *out)
+{
+    struct format_decoder *decoder = form == KEY_CONVERTED       ? d->events
+                                     : d->formats->keys != PLAIN ? d->decoder
+                                                                 : NULL;
+    struct format_record record;
+    decoded_record_get_input((struct text_span){(const char *)r->key, r->key_len},
+                             (struct text_span){0}, x, &record);
+    *out = (struct text_span){0};
+    if (decoder == NULL || record.key.p == NULL) {
+        return true;
+    }
+    char err[ERR_MAX];
+    struct format_result result;
+    const struct format_schema_source source = {get_schema, d};
+    enum format_outcome outcome = format_decode_from(decoder, &source, &record, &result, err);
+    if (outcome == FORMAT_NEEDS_SCHEMA) {
+        cli_error("cannot decode the keys of stream '%s': %s%s", d->stream, result.reason,
+                  d->options.advice);
+    } else if (outcome == FORMAT_DELETE) {
+        *out = result.key;
+    }
+    return outcome != FORMAT_NEEDS_SCHEMA;
 }
 
 /* ---- output ---- */

@@ -4,6 +4,7 @@
 #define SLUICE_CLI_RECORD_DECODER_H
 
 #include "client/cli/cli.h"
+#include "proto/util/json_scan.h"
 #include "proto/util/strbuf.h"
 
 struct record_decoder;
@@ -11,6 +12,7 @@ struct record_decoder;
 struct record_decoder_options {
     const char *endpoints;
     bool json;               /* the output is that of --format json */
+    bool keys;               /* the decoder is for record_decoder_get_key() */
     bool exits_on_interrupt; /* the caller's event loop, which it blocks, handles Ctrl-C */
     /* Optional. Runs before the decoder waits out an outage. Without it, an outage is an error. */
     void (*will_wait)(void *arg);
@@ -34,5 +36,15 @@ void record_decoder_close(struct record_decoder *d);
  * Returns false after printing an error if a schema is unavailable. */
 bool record_decoder_format(struct record_decoder *d, const struct sluice_records *b, size_t i,
                            struct strbuf *line);
+
+/* SQL and jobs convert the key of a change event, for example by removing its embedded schema. */
+enum key_form { KEY_DISPLAYED, KEY_CONVERTED, KEY_FORMS };
+
+/* Sets *out to the record's decoded key as JSON, which is valid until the next call. Its pointer is
+ * NULL if the key has no such form, or is undecodable. `x` may be NULL. Returns false after
+ * printing an error if a schema is unavailable. */
+bool record_decoder_get_key(struct record_decoder *d, enum key_form form,
+                            const struct batch_record *r, const struct batch_extras *x,
+                            struct text_span *out);
 
 #endif

@@ -3,6 +3,7 @@
 
 #include <string.h>
 
+#include "client/common/record_key.h"
 #include "proto/batch_extras.h"
 #include "proto/utf8.h"
 
@@ -29,14 +30,25 @@ static const struct batch_extras *get_extras(const struct sluice_records *b, siz
     return x != NULL ? x : &none;
 }
 
-void record_fields_add_key(struct strbuf *line, const struct sluice_records *b, size_t i)
+bool record_fields_add_key(struct strbuf *line, struct record_decoder *keys,
+                           const struct sluice_records *b, size_t i)
 {
     uint32_t len;
-    const uint8_t *key = batch_kafka_key(&b->v[i], get_extras(b, i), &len);
-    if (key != NULL) {
-        add_escaped(line, key, len, "\\");
+    const uint8_t *stored = batch_kafka_key(&b->v[i], get_extras(b, i), &len);
+    struct text_span key = {0};
+    struct out_buffer buffer = {0};
+    if (keys != NULL &&
+        !record_decoder_get_key(keys, KEY_DISPLAYED, &b->v[i], get_extras(b, i), &key)) {
+        return false;
     }
-    strbuf_puts(line, key != NULL ? "\t" : "\\N\t");
+    key = key.p != NULL ? record_key_unquote(key, &buffer)
+                        : (struct text_span){(const char *)stored, len};
+    if (key.p != NULL) {
+        add_escaped(line, key.p, key.n, "\\");
+    }
+    strbuf_puts(line, key.p != NULL ? "\t" : "\\N\t");
+    out_free(&buffer);
+    return true;
 }
 
 void record_fields_add_headers(struct strbuf *line, const struct sluice_records *b, size_t i)

@@ -144,6 +144,20 @@ bool record_input_parse_options(struct cli *c, bool json, struct extras_buffer *
     static const char *const data_only[] = {"key",    "key-regex", "delete",
                                             "header", "timestamp", NULL};
     static const char *const lines_only[] = {"delete", "crlf", "rest", NULL};
+    static const char *const other_key[] = {"key-regex", NULL};
+    const char *key = cli_value(c, "key");
+    if (key != NULL && excludes_options(c, "--key", other_key)) {
+        return false;
+    }
+    if (cli_flag(c, "delete") && (key != NULL || cli_value(c, "key-regex") != NULL)) {
+        cli_usage(c, "--delete reads one key per line, so it cannot be combined with --key or "
+                     "--key-regex");
+        return false;
+    }
+    if (key != NULL && (key[0] == '\0' || strlen(key) > BATCH_KEY_MAX)) {
+        cli_usage(c, "--key: expected 1 to %d bytes", BATCH_KEY_MAX);
+        return false;
+    }
     if ((json && excludes_options(c, "--format json", data_only)) ||
         (cli_flag(c, "whole") && excludes_options(c, "--whole", lines_only))) {
         return false;

@@ -71,9 +71,14 @@ static void give_one(struct records *g, const struct sluice_records *b, size_t i
                      int64_t sub_sequence, const struct kafka_base *base)
 {
     if (!records_select_key(g, b, i)) {
+        if (g->key_failed) {
+            flush(g);
+            stop(g, CLI_FAILED);
+        }
         return;
     }
-    if (!records_out_add(&g->out, b, i, sub_sequence, base)) {
+    if (g->visit != NULL ? !g->visit(g, b, i)
+                         : !records_out_add(&g->out, b, i, sub_sequence, base)) {
         stop(g, CLI_FAILED);
     } else if (++g->given == g->limit) {
         flush(g);
@@ -505,15 +510,17 @@ static void flush_before_wait(void *arg)
     records_out_flush(arg);
 }
 
-static bool open_decoder(struct records *g, const Sluice__StreamInfo *info)
+static bool open_decoder(struct records *g, const Sluice__StreamInfo *info, bool keys)
 {
     const struct record_decoder_options o = {.endpoints = g->cli->endpoints,
                                              .json = g->out.json,
+                                             .keys = keys,
                                              .exits_on_interrupt = true,
                                              .will_wait = g->follow ? flush_before_wait : NULL,
                                              .arg = &g->out,
                                              .advice = ". Use --raw to print the stored bytes"};
-    return cli_flag(g->cli, "raw") || record_decoder_open(&o, info, &g->out.decoder);
+    return cli_flag(g->cli, "raw") ||
+           record_decoder_open(&o, info, keys ? &g->out.keys : &g->out.decoder);
 }
 
 int records_run(struct records *g)
@@ -533,21 +540,29 @@ int records_run(struct records *g)
         g->whole && !g->follow) {
         warn_of_omission(g, HELD_SHARD_WARNING);
     }
+    records_out_open(&g->out, g->out.json);
+    g->out.shows_key = cli_flag(g->cli, "show-key");
+    g->out.shows_headers = cli_flag(g->cli, "show-headers");
+    if (g->key != NULL) {
+        key_query_init(&g->key_query, g->key, false);
+    }
+    if ((g->key != NULL || g->out.shows_key) && !open_decoder(g, reply->stream, true)) {
+        status = CLI_FAILED;
+    }
     records_select_shards(g, reply->stream);
     bool is_empty = false;
-    if (g->by_last) {
+    if (g->by_last && status == CLI_DONE) {
         g->from.time_ms = env_wall_ms(g->cli->env); /* for resume_ms */
         status = records_last_find(g, reply->stream, &is_empty);
     }
     g->kafka = kafka_offsets_open_stream(g->cli, reply->stream, g->out.json);
-    records_out_open(&g->out, g->out.json);
-    g->out.shows_key = cli_flag(g->cli, "show-key");
-    g->out.shows_headers = cli_flag(g->cli, "show-headers");
-    status = status != CLI_DONE || is_empty    ? status
-             : !open_decoder(g, reply->stream) ? CLI_FAILED
-             : g->by_partition                 ? records_read_partition(g, reply->stream)
-                                               : records_read(g, reply->stream);
+    status = status != CLI_DONE || is_empty           ? status
+             : !open_decoder(g, reply->stream, false) ? CLI_FAILED
+             : g->by_partition                        ? records_read_partition(g, reply->stream)
+                                                      : records_read(g, reply->stream);
     record_decoder_close(g->out.decoder);
+    record_decoder_close(g->out.keys);
+    key_query_free(&g->key_query);
     cli_close(g->cli);
     kafka_offsets_close(g->kafka);
     records_out_close(&g->out);

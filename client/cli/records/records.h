@@ -10,6 +10,7 @@
 #include "client/cli/records/kafka_offsets.h"
 #include "client/cli/records/record_decoder.h"
 #include "client/common/merge.h"
+#include "client/common/record_key.h"
 
 struct records;
 
@@ -47,12 +48,15 @@ struct records_out {
     bool json, broken, terminal;
     bool shows_key, shows_headers;
     struct record_decoder *decoder; /* may be NULL */
+    struct record_decoder *keys;    /* for --key and --show-key; may be NULL */
 };
 
 struct records {
     struct cli *cli;
     const struct records_source *source;
     void *user;             /* the source's */
+    /* Optional. Receives the records instead of the output, and returns false after an error. */
+    bool (*visit)(struct records *g, const struct sluice_records *b, size_t i);
     struct sluice_position from;
     bool follow;            /* goes on with what arrives later, and with children */
     bool whole, by_sequence; /* no --shard; --start is a sequence number */
@@ -62,6 +66,8 @@ struct records {
     uint64_t kafka_offset;
     uint64_t until_ms; /* records that arrived at this time or later are not printed */
     const char *key;   /* of --key, or NULL */
+    struct key_query key_query;
+    bool key_failed;   /* a key could not be decoded, and the error was printed */
     bool by_hash;      /* only the shards whose range has key_hash are read */
     struct hash128 key_hash;
     bool by_last; /* --last is given */
@@ -98,8 +104,12 @@ extern const struct records_source records_fetch_source;
     {"last", "N", \
      "start at the last N records by arrival time, counted over all shards that are read; an " \
      "aggregate counts as one, and shards' records of the same millisecond have no order"}, \
-        {"key", "KEY", "print only the records with this key; implies --deaggregate"}, \
-        {"all-shards", NULL, "with --key: read all shards, not only those for the key's hash"}, \
+        {"key", "KEY", \
+         "print only the records with this key, as --show-key or JSON prints it; implies " \
+         "--deaggregate"}, \
+        {"search", "all|hash", \
+         "with --key: read all shards (default), or only those for the key's hash, which misses " \
+         "records from Kafka producers or with explicit hash keys"}, \
         {"shard", "ID", "read only this shard"}, \
         {"partition", "N", "read only this Kafka partition"}, \
         {"offset", "N", "with --partition: start at this Kafka offset"}, \

@@ -21,6 +21,7 @@ struct last_shard {
     uint64_t begin, end;          /* of the latest window; nothing before it has been read */
     uint64_t size;                /* of the next window */
     uint64_t start;               /* the offset of its oldest selected record, or else its end */
+    uint64_t oldest_ms;           /* the arrival time of the oldest record that was read */
     bool has_end;
     bool has_surplus; /* one of its records is too old, and so are all before that one */
 };
@@ -78,6 +79,9 @@ static void runs_select(struct last_search *s)
         kept += n > 0;
     }
     s->n_runs = kept;
+    for (size_t i = 0; kept > 0 && s->n_selected == s->records->last && i < s->n_shards; i++) {
+        s->shards[i].has_surplus |= s->shards[i].oldest_ms < s->runs[kept - 1].time_ms;
+    }
 }
 
 /* ---- reading ---- */
@@ -109,6 +113,7 @@ static void on_records(struct sluice_reader *r, const struct sluice_records *b, 
     struct last_shard *x = user;
     struct last_search *s = x->search;
     const uint64_t first = b->v[0].offset;
+    x->oldest_ms = min_u64(x->oldest_ms, b->time_ms);
     for (size_t i = 0, n; i < b->n && first + i < x->end; i += n + 1) {
         n = 0;
         while (i + n < b->n && first + i + n < x->end && records_select_any(s->records, b, i + n)) {
@@ -185,7 +190,7 @@ static bool search_step(struct last_search *s)
         env_uv_run(s->records->cli->env);
     }
     runs_select(s);
-    return has_read && s->status == CLI_DONE;
+    return has_read && s->status == CLI_DONE && !s->records->key_failed;
 }
 
 /* ---- the result ---- */
@@ -221,8 +226,8 @@ int records_last_find(struct records *g, const Sluice__StreamInfo *info, bool *i
     s.shards = xcalloc(info->n_shards + 1, sizeof *s.shards);
     for (size_t i = 0; i < info->n_shards; i++) {
         if (shard_is_read(g, info->shards[i])) {
-            s.shards[s.n_shards++] =
-                (struct last_shard){.search = &s, .id = info->shards[i]->shard};
+            s.shards[s.n_shards++] = (struct last_shard){
+                .search = &s, .id = info->shards[i]->shard, .oldest_ms = UINT64_MAX};
         }
     }
     for (size_t i = 0; i < s.n_shards; i++) {
@@ -242,7 +247,7 @@ int records_last_find(struct records *g, const Sluice__StreamInfo *info, bool *i
     if (s.status != CLI_DONE) {
         cli_failed(g->cli, g->failed_what, g->failed_code, SLUICE_REJECTED, g->failed_message, "");
     }
-    return s.status;
+    return g->key_failed ? CLI_FAILED : s.status;
 }
 
 uint64_t records_last_get_start(const struct records *g, uint32_t shard)

@@ -115,25 +115,26 @@ void records_out_add_lines(struct records_out *o, const struct strbuf *lines)
     out_add(o, lines->data, lines->len);
 }
 
-/* Appends what precedes the data. */
-static void begin_line(const struct records_out *o, const struct sluice_records *b, size_t i,
+/* Appends what precedes the data. Returns false after printing an error. */
+static bool begin_line(const struct records_out *o, const struct sluice_records *b, size_t i,
                        int64_t sub_sequence, const struct kafka_base *base, struct strbuf *line)
 {
     records_begin_line(b, i, sub_sequence, base, o->json, line);
-    if (o->shows_key && !o->json) {
-        record_fields_add_key(line, b, i);
+    if (o->shows_key && !o->json && !record_fields_add_key(line, o->keys, b, i)) {
+        return false;
     }
     if (o->shows_headers && !o->json) {
         record_fields_add_headers(line, b, i);
     }
+    return true;
 }
 
 static bool out_add_decoded(struct records_out *o, const struct sluice_records *b, size_t i,
                             int64_t sub_sequence, const struct kafka_base *base)
 {
     struct strbuf line = {0};
-    begin_line(o, b, i, sub_sequence, base, &line);
-    bool decoded = record_decoder_format(o->decoder, b, i, &line);
+    bool decoded = begin_line(o, b, i, sub_sequence, base, &line) &&
+                   record_decoder_format(o->decoder, b, i, &line);
     if (decoded) {
         strbuf_putc(&line, '\n');
         records_out_add_lines(o, &line);
@@ -159,7 +160,11 @@ bool records_out_add(struct records_out *o, const struct sluice_records *b, size
         size_t len = b->v[i].data_len;
         if (base != NULL || o->shows_key || o->shows_headers) {
             struct strbuf start = {0};
-            begin_line(o, b, i, sub_sequence, base, &start);
+            if (!begin_line(o, b, i, sub_sequence, base, &start)) {
+                strbuf_free(&start);
+                records_out_flush(o);
+                return false;
+            }
             records_out_add_lines(o, &start);
             strbuf_free(&start);
         }

@@ -4,6 +4,18 @@
 #include "client/common/moment.h"
 #include "proto/util/str.h"
 
+int records_parse_search(const struct cli *c, const char *required, bool *by_hash)
+{
+    const char *search = cli_value(c, "search");
+    *by_hash = search != NULL && strcmp(search, "hash") == 0;
+    if (search != NULL && !*by_hash && strcmp(search, "all") != 0) {
+        return cli_usage(c, "--search: expected all or hash, not '%s'", search);
+    }
+    return search == NULL || cli_value(c, required) != NULL
+               ? CLI_DONE
+               : cli_usage(c, "--search requires --%s", required);
+}
+
 int records_select_parse(struct records *g)
 {
     struct cli *c = g->cli;
@@ -14,8 +26,8 @@ int records_select_parse(struct records *g)
     if (g->key != NULL && g->key[0] == '\0') {
         return cli_usage(c, "--key must not be empty");
     }
-    if (g->key == NULL && cli_flag(c, "all-shards")) {
-        return cli_usage(c, "--all-shards requires --key");
+    if (records_parse_search(c, "key", &g->by_hash) != CLI_DONE) {
+        return CLI_USAGE;
     }
     if (until == NULL) {
         return CLI_DONE;
@@ -36,49 +48,49 @@ int records_select_parse(struct records *g)
  * and added partitions move keys. */
 void records_select_shards(struct records *g, const Sluice__StreamInfo *s)
 {
-    if (g->key == NULL || !g->whole || g->by_partition || s->spread || s->by_partition ||
-        cli_flag(g->cli, "all-shards")) {
+    if (!g->by_hash) {
         return;
     }
     struct batch_record r = {0};
     struct batch_extras extras = {0};
     char digest[BATCH_DIGEST_KEY];
     batch_set_kafka_key(&r, &extras, g->key, strlen(g->key), digest);
-    g->by_hash = extras.key == NULL; /* otherwise the partition key depends on the producer's API */
+    bool is_stored_form = extras.key == NULL && g->out.keys == NULL && strchr(g->key, '\\') == NULL;
+    g->by_hash = is_stored_form && g->whole && !g->by_partition && !s->spread && !s->by_partition;
     hash_key_of(g->key, strlen(g->key), &g->key_hash);
-    size_t n = 0;
-    for (size_t i = 0; i < s->n_shards; i++) {
-        n += records_select_shard(g, s->shards[i]);
-    }
-    if (n < s->n_shards) {
-        cli_error("reading %zu of %zu shards. Add --all-shards if the stream has had Kafka "
-                  "producers, explicit hash keys or another distribution",
-                  n, s->n_shards);
-    }
+}
+
+bool records_shard_has_hash(const Sluice__ShardInfo *shard, const struct hash128 *hash)
+{
+    const ProtobufCBinaryData first = shard->hash_first, last = shard->hash_last;
+    return str_compare_bytes(first.data, first.len, hash->b, sizeof hash->b) <= 0 &&
+           str_compare_bytes(hash->b, sizeof hash->b, last.data, last.len) <= 0;
 }
 
 bool records_select_shard(const struct records *g, const Sluice__ShardInfo *shard)
 {
-    const ProtobufCBinaryData first = shard->hash_first, last = shard->hash_last;
-    const uint8_t *hash = g->key_hash.b;
-    return !g->by_hash ||
-           (str_compare_bytes(first.data, first.len, hash, sizeof g->key_hash.b) <= 0 &&
-            str_compare_bytes(hash, sizeof g->key_hash.b, last.data, last.len) <= 0);
+    return !g->by_hash || records_shard_has_hash(shard, &g->key_hash);
 }
 
-static bool is_selected_key(const struct records *g, const void *key, size_t len)
+static bool has_selected_key(struct records *g, const struct batch_record *r,
+                             const struct batch_extras *x)
 {
-    return str_compare_bytes(g->key, strlen(g->key), key, len) == 0;
-}
-
-bool records_select_key(const struct records *g, const struct sluice_records *b, size_t i)
-{
-    if (g->key == NULL) {
+    if (key_query_matches_record(&g->key_query, r, x)) {
         return true;
     }
-    const struct batch_extras *x = sluice_record_extras(b, i);
-    return is_selected_key(g, b->v[i].key, b->v[i].key_len) ||
-           (x != NULL && is_selected_key(g, x->key, x->key_len));
+    for (int form = 0; g->out.keys != NULL && form < KEY_FORMS && !g->key_failed; form++) {
+        struct text_span key;
+        g->key_failed = !record_decoder_get_key(g->out.keys, (enum key_form)form, r, x, &key);
+        if (key_query_matches_decoded(&g->key_query, key)) {
+            return true;
+        }
+    }
+    return false;
+}
+
+bool records_select_key(struct records *g, const struct sluice_records *b, size_t i)
+{
+    return g->key == NULL || has_selected_key(g, &b->v[i], sluice_record_extras(b, i));
 }
 
 bool records_select_any(struct records *g, const struct sluice_records *b, size_t i)
@@ -91,7 +103,7 @@ bool records_select_any(struct records *g, const struct sluice_records *b, size_
     }
     bool found = false;
     for (struct batch_record r = b->v[i]; !found && aggregate_next(&g->aggregate, &r);) {
-        found = is_selected_key(g, r.key, r.key_len);
+        found = has_selected_key(g, &r, NULL);
     }
     return found;
 }
