@@ -60,6 +60,7 @@ static void decode_record(struct page_decoding *p, const Sluice__RecordsDecode__
     if (outcome != FORMAT_ROW && outcome != FORMAT_DELETE) {
         out->error =
             copy_start((struct text_span){result.reason, strlen(result.reason)}, ERROR_BYTES_MAX);
+        out->invalid = outcome != FORMAT_NEEDS_SCHEMA;
         return;
     }
     if (formats->keys != SLUICE__RECORD_FORMATS__ENCODING__PLAIN) {

@@ -1,13 +1,15 @@
 /* Serves /api/records, which returns some records of each shard in readable form.
  *
  *   "stream"    the stream's name
- *   "shards"    [{"shard": 0, "offset": 17}, ...] to continue from; default: all open shards.
+ *   "shards"    [{"shard": 0, "offset": 17}, ...] to continue from; default: all shards,
+ *               or the open ones for "next", and for "newest" without a filter.
  *               An entry's "until" is an exclusive end offset, for paging through older records
  *   "from"      "newest" (the last `limit` records), "oldest", "next" (only new records),
  *               "time" with "time_ms", or "sequence" with "sequence"
  *   "limit"     number of records over all shards; default 100
  *   "text"      only records whose data contains this
- *   "key"       only records with this partition key
+ *   "key"       only records with this key (client/common/record_key.h); see "integer_keys"
+ *   "partial"   a filter without offsets also reads only one page, instead of searching
  *   "wait_ms"   how long to wait if there are no records; at most 20,000
  *   "whole"     do not truncate data to 16 KiB
  *
@@ -20,24 +22,20 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "client/lib/aggregate.h"
 #include "client/common/extras_json.h"
 #include "proto/base.h"
 #include "proto/error.h"
 #include "proto/frame.h"
 #include "proto/utf8.h"
 #include "proto/util/err.h"
-#include "server/console/console_impl.h"
-#include "server/console/records_decode.h"
+#include "server/console/records_scan.h"
 #include "server/lane/traffic.h"
 #include "server/state/map/map_compaction.h"
 #include "sluice.pb-c.h"
 
 enum {
-    SHARDS_MAX = 64,
-    LIMIT_MAX = 1000,
     FETCH_BYTES = 256 << 10, /* bytes fetched from one shard at a time */
-    /* bytes fetched from all shards together when filtering by text or key */
+    /* bytes fetched from all shards together for a page with a filter */
     SEARCH_BYTES = 4 << 20,
     DATA_SHOWN_MAX = 16 << 10, /* record data is truncated to this many bytes */
     HEADERS_SHOWN_MAX = 100,
@@ -45,42 +43,7 @@ enum {
     TIMEOUT_MS = 15000
 };
 
-struct record_scan;
-struct shard_scan {
-    struct record_scan *scan;
-    uint32_t shard;
-    uint64_t offset, until; /* next offset to read; exclusive end offset of the scan */
-    /* offset at which the scan began; the shard's first and end offsets, once known */
-    uint64_t from, first, end;
-    uint64_t unstable;        /* offsets from `end` on that an open transaction hides */
-    uint64_t compacted_first; /* where its compacted records begin; UINT64_MAX if it has none */
-    /* timestamps of the first and last scanned record; 0 if there was none */
-    uint64_t from_ms, to_ms;
-    bool begun, closed;
-    struct sluice_fetch *fetch;
-};
-struct record_scan {
-    struct console_call *call;
-    struct front_client *client;
-    char *stream;
-    const char *text, *key;
-    size_t limit, per_shard;
-    uint64_t wait_ms;
-    bool waited, whole, responding;
-    json_t *records;
-    struct records_decoding *decoding; /* NULL if the stream is plain */
-    unsigned n_pending, n;
-    int code;
-    char err[ERR_MAX];
-    struct shard_scan shards[SHARDS_MAX];
-};
-
 /* ---- formatting records ---- */
-
-static bool contains(const void *p, size_t n, const char *text)
-{
-    return text[0] == '\0' || memmem(p, n, text, strlen(text)) != NULL;
-}
 
 static void set_bytes(json_t *o, const char *name, const void *p, size_t n)
 {
@@ -110,20 +73,14 @@ static void set_extras(json_t *o, struct batch_extras x, bool whole)
     extras_json_set_member(o, &x);
 }
 
-/* Adds a record to the result if it matches the filters. For part of an aggregated record, `sub` is
- * its index and `subs` the number of parts; otherwise `subs` is 0. */
-static void add_record(struct shard_scan *s, const struct batch_record *r,
-                       const struct batch_extras *x, uint64_t time_ms, uint64_t created_s,
-                       uint32_t sub, uint32_t subs)
+static void add_record(struct shard_scan *s, const struct scanned_record *scanned)
 {
     struct record_scan *l = s->scan;
-    if (!contains(r->data, r->data_len, l->text) ||
-        (l->key[0] != '\0' &&
-         (strlen(l->key) != r->key_len || memcmp(l->key, r->key, r->key_len) != 0))) {
-        return;
-    }
+    const struct batch_record *r = &scanned->record;
+    const struct batch_extras *x = scanned->extras;
+    const uint64_t time_ms = scanned->time_ms;
     char number[SEQNO_TEXT_MAX];
-    const struct seqno q = {.shard_created_s = created_s,
+    const struct seqno q = {.shard_created_s = scanned->shard_created_s,
                             .shard = s->shard,
                             .offset = r->offset,
                             .time_s = time_ms / 1000};
@@ -138,9 +95,9 @@ static void add_record(struct shard_scan *s, const struct batch_record *r,
     if (x != NULL) {
         set_extras(o, *x, l->whole);
     }
-    if (subs > 0) {
-        json_object_set_new(o, "sub", json_integer(sub));
-        json_object_set_new(o, "subs", json_integer(subs));
+    if (scanned->subs > 0) {
+        json_object_set_new(o, "sub", json_integer(scanned->sub));
+        json_object_set_new(o, "subs", json_integer(scanned->subs));
     }
     if (l->decoding != NULL) {
         records_decoding_add(l->decoding, o, r, x);
@@ -148,84 +105,53 @@ static void add_record(struct shard_scan *s, const struct batch_record *r,
     json_array_append_new(l->records, o);
 }
 
-static void add_stored_record(struct shard_scan *s, const struct batch_record *r,
-                              const struct batch_extras *x, uint64_t time_ms, uint64_t created_s,
-                              struct aggregate_reader *a)
+static bool read_record(struct shard_scan *s, const struct scanned_record *r, void *arg)
 {
-    if (!aggregate_open(a, r->data, r->data_len)) {
-        add_record(s, r, x, time_ms, created_s, 0, 0);
-        return;
+    (void)arg;
+    s->from_ms = s->from_ms > 0 ? min_u64(s->from_ms, r->time_ms) : r->time_ms;
+    s->to_ms = max_u64(s->to_ms, r->time_ms);
+    s->n_scanned++;
+    if (scan_filter_matches(s->scan, r)) {
+        add_record(s, r);
+        s->n_added++;
     }
-    struct batch_record inside;
-    for (uint32_t i = 0; aggregate_next(a, &inside); i++) {
-        inside.offset = r->offset;
-        add_record(s, &inside, NULL, time_ms, created_s, i, a->n);
-    }
+    return s->n_added < s->scan->per_shard;
 }
 
-static void read_batches(struct shard_scan *s, const struct sluice_fetched *f)
+bool scan_read_batches(struct shard_scan *s, const struct sluice_fetched *f, uint64_t until)
 {
-    struct record_scan *l = s->scan;
-    struct aggregate_reader aggregate = {0};
-    void *scratch = NULL;
-    size_t size = 0, before = json_array_size(l->records);
-    bool full = false;
-    for (size_t at = 0; at + BATCH_HEADER_SIZE <= f->len && !full;) {
-        struct batch_reader b;
-        struct batch_record r;
-        size_t n = get_u32(f->data + at + 4);
-        if (batch_reader_open_verified(&b, f->data + at, n, &scratch, &size, NULL) != 0) {
-            break;
-        }
-        struct batch_extras_reader extras;
-        struct batch_extras x;
-        batch_extras_open(&extras, &b.header, f->data + at);
-        while (!full && batch_reader_next(&b, &r) > 0 && batch_extras_next(&extras, &x)) {
-            if (r.offset < s->offset) {
-                continue;
-            }
-            if (r.offset >= s->until) {
-                s->offset = s->until;
-                full = true;
-                break;
-            }
-            s->from_ms = s->from_ms > 0 ? s->from_ms : b.header.time_ms;
-            s->to_ms = b.header.time_ms;
-            add_stored_record(s, &r, extras_or_null(&x), b.header.time_ms, f->shard_created_s,
-                              &aggregate);
-            s->offset = r.offset + 1;
-            full = json_array_size(l->records) - before >= l->per_shard;
-        }
-        at += n;
-    }
-    s->offset = full ? s->offset : min_u64(max_u64(s->offset, f->next_offset), s->until);
-    aggregate_reader_deinit(&aggregate);
-    free(scratch);
+    s->offset = scan_visit_records(s, f, until, read_record, NULL);
+    return s->n_added < s->scan->per_shard;
 }
 
 /* ---- fetching and responding ---- */
 
-static int compare_by_time(const void *a, const void *b)
+static int compare_by_arrival(const void *a, const void *b)
 {
+    static const char *const names[] = {"time_ms", "shard", "offset", "sub"};
     const json_t *const *x = a, *const *y = b;
-    json_int_t p = json_integer_value(json_object_get(*x, "time_ms")),
-               q = json_integer_value(json_object_get(*y, "time_ms"));
-    return p != q ? (p > q) - (p < q) : (x > y) - (x < y);
+    json_int_t p = 0, q = 0;
+    for (size_t i = 0; i < ARRAY_LEN(names) && p == q; i++) {
+        p = json_integer_value(json_object_get(*x, names[i]));
+        q = json_integer_value(json_object_get(*y, names[i]));
+    }
+    return (p > q) - (p < q);
 }
 
-static json_t *sort_by_time(json_t *records)
+void scan_sort_records(struct record_scan *l)
 {
-    size_t n = json_array_size(records);
-    json_t **v = xcalloc(n + 1, sizeof *v), *out = json_array();
+    size_t n = json_array_size(l->records);
+    json_t **v = xcalloc(n + 1, sizeof *v), *sorted = json_array();
     for (size_t i = 0; i < n; i++) {
-        v[i] = json_array_get(records, i);
+        v[i] = json_array_get(l->records, i);
     }
-    qsort(v, n, sizeof *v, compare_by_time);
+    qsort(v, n, sizeof *v, compare_by_arrival);
     for (size_t i = 0; i < n; i++) {
-        json_array_append(out, v[i]);
+        json_array_append(sorted, v[i]);
     }
     free(v);
-    return out;
+    json_decref(l->records);
+    l->records = sorted;
 }
 
 static void record_scan_free(void *work)
@@ -236,6 +162,7 @@ static void record_scan_free(void *work)
             sluice_fetch_cancel(l->shards[i].fetch);
         }
     }
+    scan_filter_close(l);
     records_decoding_close(l->decoding);
     json_decref(l->records);
     free(l->stream);
@@ -259,8 +186,8 @@ static void send_records(struct record_scan *l)
         }
         json_array_append_new(shards, o);
     }
-    json_t *response =
-        json_pack("{s:o,s:o}", "records", sort_by_time(l->records), "shards", shards);
+    scan_sort_records(l);
+    json_t *response = json_pack("{s:O,s:o}", "records", l->records, "shards", shards);
     l->responding = true;
     if (l->decoding != NULL) {
         records_decoding_reply(l->decoding, response);
@@ -269,42 +196,66 @@ static void send_records(struct record_scan *l)
     }
 }
 
-static void fetch_all(struct record_scan *l, uint64_t wait_ms);
+void scan_fail(struct shard_scan *s, int code, const char *message)
+{
+    if (s->scan->code == 0) {
+        s->scan->code = code;
+        err_set(s->scan->err, "shard %u: %s", s->shard, message);
+    }
+}
 
 static void on_fetched(struct sluice_fetched *f, void *user)
 {
     struct shard_scan *s = user;
     struct record_scan *l = s->scan;
     s->fetch = NULL;
-    l->n_pending--;
     if (l->call->http == NULL || l->responding) { /* the response is complete */
         return;
     }
-    if (f->code != 0 && l->code == 0) {
-        l->code = f->code;
-        err_set(l->err, "shard %u: %s", s->shard, f->message);
-    } else if (f->code == 0) {
-        s->offset = max_u64(s->offset, f->offset);
-        s->from = s->begun ? s->from : s->offset;
-        s->begun = true;
-        s->first = min_u64(f->first_offset, s->compacted_first);
-        s->end = f->end_offset;
-        s->unstable = f->unstable;
-        traffic_charge(traffic_of(l->call->console->lane, &l->call->caller), QUOTA_BYTES_OUT,
-                       f->len);
-        read_batches(s, f);
-        s->closed = f->closed && s->offset >= f->next_offset;
-    }
-    if (l->waited && json_array_size(l->records) > 0) {
-        /* the other shards' fetches are cancelled; the next request repeats them */
-        send_records(l);
-    } else if (l->n_pending > 0) {
+    if (f->code != 0) {
+        scan_fail(s, f->code, f->message);
+        scan_finish_fetch(s, f);
         return;
-    } else if (l->code != 0) {
+    }
+    s->offset = max_u64(s->offset, f->offset);
+    s->from = s->begun ? s->from : s->offset;
+    s->begun = true;
+    s->first = min_u64(f->first_offset, s->compacted_first);
+    s->end = f->end_offset;
+    s->unstable = f->unstable;
+    s->n_added = 0;
+    traffic_charge(traffic_of(l->call->console->lane, &l->call->caller), QUOTA_BYTES_OUT, f->len);
+    if (scan_filter_needs_worker(l)) {
+        scan_filter_decode(s, f);
+    } else {
+        scan_read_batches(s, f, s->until);
+        scan_finish_fetch(s, f);
+    }
+}
+
+static void fetch_shard(struct shard_scan *s, uint64_t wait_ms)
+{
+    struct record_scan *l = s->scan;
+    const bool reads_far = scan_filter_is_set(l) && !l->searches && !scan_filter_needs_worker(l);
+    const struct sluice_fetch_options o = {
+        .offset = s->offset,
+        .from_horizon = true,
+        .extras = true,
+        .accepts = BATCH_ACCEPTS_SPARSE,
+        .max_bytes = (uint32_t)max_u64(FETCH_BYTES, reads_far ? SEARCH_BYTES / l->n : 0),
+        .wait_ms = (uint32_t)wait_ms,
+        .timeout_ms = TIMEOUT_MS};
+    int code = front_fetch(l->client, l->stream, s->shard, &o, on_fetched, s, &s->fetch);
+    if (code != 0) {
+        scan_fail(s, code, sluice_error_text(code));
+    }
+    l->n_pending += code == 0;
+}
+
+static void respond(struct record_scan *l)
+{
+    if (l->code != 0) {
         console_fail(l->call, l->code, l->err, NULL);
-    } else if (json_array_size(l->records) == 0 && l->wait_ms > 0 && !l->waited) {
-        l->waited = true;
-        fetch_all(l, l->wait_ms);
     } else {
         send_records(l);
     }
@@ -312,24 +263,36 @@ static void on_fetched(struct sluice_fetched *f, void *user)
 
 static void fetch_all(struct record_scan *l, uint64_t wait_ms)
 {
-    const bool searches = l->text[0] != '\0' || l->key[0] != '\0';
     for (unsigned i = 0; i < l->n; i++) {
-        struct shard_scan *s = &l->shards[i];
-        const struct sluice_fetch_options o = {
-            .offset = s->offset,
-            .from_horizon = true,
-            .extras = true,
-            .accepts = BATCH_ACCEPTS_SPARSE,
-            .max_bytes = (uint32_t)max_u64(FETCH_BYTES, searches ? SEARCH_BYTES / l->n : 0),
-            .wait_ms = (uint32_t)wait_ms,
-            .timeout_ms = TIMEOUT_MS};
-        l->n_pending++;
-        if (front_fetch(l->client, l->stream, s->shard, &o, on_fetched, s, &s->fetch) != 0) {
-            l->n_pending--;
-        }
+        fetch_shard(&l->shards[i], wait_ms);
     }
     if (l->n_pending == 0) {
+        respond(l);
+    }
+}
+
+void scan_finish_fetch(struct shard_scan *s, const struct sluice_fetched *f)
+{
+    struct record_scan *l = s->scan;
+    l->n_pending--;
+    s->closed = f->code == 0 && f->closed && s->offset >= f->next_offset;
+    if (l->searches && l->code == 0 && search_advance(s)) {
+        fetch_shard(s, 0);
+    }
+    if (l->searches && l->n_pending == 0) {
+        search_finish(l);
+    }
+    const bool has_records = json_array_size(l->records) > 0;
+    if (l->waited && has_records) {
+        /* the other shards' fetches are cancelled; the next request repeats them */
         send_records(l);
+    } else if (l->n_pending > 0) {
+        return;
+    } else if (l->code == 0 && !has_records && l->wait_ms > 0 && !l->waited) {
+        l->waited = true;
+        fetch_all(l, l->wait_ms);
+    } else {
+        respond(l);
     }
 }
 
@@ -341,17 +304,15 @@ static void on_position(const struct sluice_result *r, void *user)
     struct record_scan *l = s->scan;
     const Sluice__PositionReply *m = (const Sluice__PositionReply *)r->reply;
     l->n_pending--;
-    if (r->code != 0 && l->code == 0) {
-        l->code = r->code;
-        err_set(l->err, "shard %u: %s", s->shard, r->message);
-    } else if (r->code == 0) {
-        const char *from = console_text(l->call, "from");
-        bool newest = from[0] == '\0' || strcmp(from, "newest") == 0;
-        s->offset = newest && m->end_offset > l->per_shard ? m->end_offset - l->per_shard
-                    : newest                               ? 0
-                                                           : m->offset;
+    if (r->code != 0) {
+        scan_fail(s, r->code, r->message);
+    } else {
+        s->offset = l->backward ? m->end_offset - min_u64(l->per_shard, m->end_offset) : m->offset;
         s->end = m->end_offset;
         s->unstable = m->unstable;
+        if (l->searches) {
+            search_begin(s);
+        }
     }
     if (l->n_pending == 0 && l->call->http != NULL) {
         if (l->code != 0) {
@@ -456,9 +417,14 @@ static void check_start_offsets(struct record_scan *l)
 
 /* ---- selecting shards ---- */
 
+static bool is_from(struct console_call *k, const char *position)
+{
+    return strcmp(console_text(k, "from"), position) == 0;
+}
+
 static bool add_shard(struct record_scan *l, uint32_t shard, uint64_t offset, uint64_t until)
 {
-    if (l->n == SHARDS_MAX) {
+    if (l->n == SCAN_SHARDS_MAX) {
         return false;
     }
     l->shards[l->n++] = (struct shard_scan){
@@ -467,18 +433,21 @@ static bool add_shard(struct record_scan *l, uint32_t shard, uint64_t offset, ui
 }
 
 /* Selects the shards to scan: those in `wanted`, the shard of the given sequence number, or all
- * open ones. Returns false if there are too many or the sequence number is invalid. */
+ * that can have such records. Returns false if there are too many or the sequence number is
+ * invalid. */
 static bool select_shards(struct record_scan *l, const struct map_stream *s, const json_t *wanted)
 {
     struct seqno q;
     bool fits = true;
-    if (strcmp(console_text(l->call, "from"), "sequence") == 0 && wanted == NULL) {
+    if (is_from(l->call, "sequence") && wanted == NULL) {
         return seqno_parse(console_text(l->call, "sequence"), &q) &&
                add_shard(l, q.shard, 0, UINT64_MAX);
     }
     if (wanted == NULL) {
-        for (unsigned i = 0; i < s->n_open; i++) {
-            fits = fits && add_shard(l, s->open[i]->shard, 0, UINT64_MAX);
+        bool only_open = l->backward ? !l->searches : is_from(l->call, "next");
+        for (unsigned i = 0; i < (only_open ? s->n_open : s->n_shards); i++) {
+            fits = fits &&
+                   add_shard(l, only_open ? s->open[i]->shard : s->shards[i].shard, 0, UINT64_MAX);
         }
         return fits;
     }
@@ -590,8 +559,10 @@ void records_request(struct console_call *k)
                                                     {"shards", CONSOLE_LIST, 0, 0},
                                                     {"key", CONSOLE_TEXT, 0, 0},
                                                     {"text", CONSOLE_TEXT, 0, 0},
-                                                    {"limit", CONSOLE_NUMBER, 1, LIMIT_MAX},
+                                                    {"limit", CONSOLE_NUMBER, 1, SCAN_LIMIT_MAX},
                                                     {"wait_ms", CONSOLE_NUMBER, 0, WAIT_MS_MAX},
+                                                    {"integer_keys", CONSOLE_BOOL, 0, 0},
+                                                    {"partial", CONSOLE_BOOL, 0, 0},
                                                     {"whole", CONSOLE_BOOL, 0, 0}};
     char err[ERR_MAX];
     if (!console_check_input(k, members, ARRAY_LEN(members))) {
@@ -612,13 +583,16 @@ void records_request(struct console_call *k)
     *l = (struct record_scan){.call = k,
                               .client = client,
                               .stream = xstrdup(s->name),
-                              .text = console_text(k, "text"),
-                              .key = console_text(k, "key"),
+                              .backward = is_from(k, "") || is_from(k, "newest"),
                               .limit = console_number(k, "limit", 100),
                               .wait_ms = console_number(k, "wait_ms", 0),
                               .whole = json_is_true(json_object_get(k->input, "whole")),
                               .records = json_array()};
     l->decoding = records_decoding_open(k, s, l->whole ? UINT32_MAX : DATA_SHOWN_MAX);
+    scan_filter_open(l);
+    l->searches = scan_filter_is_set(l) && !has_offsets(wanted) && !is_from(k, "next") &&
+                  !json_is_true(json_object_get(k->input, "partial"));
+    l->deadline_ns = env_now_ns(k->console->lane->env) + (uint64_t)TIMEOUT_MS * 1000000;
     k->work = l;
     k->end = record_scan_free;
     if (!select_shards(l, s, wanted)) {
@@ -628,7 +602,9 @@ void records_request(struct console_call *k)
                      NULL);
         return;
     }
-    l->per_shard = max_u64(l->limit / max_u64(l->n, 1), 1);
+    l->per_shard = !l->searches  ? max_u64(l->limit / max_u64(l->n, 1), 1)
+                   : l->backward ? SCAN_LIMIT_MAX
+                                 : l->limit;
     if (map_stream_copy(k->console->lane->map, s) != NULL) {
         find_compacted_records(l);
     } else {

@@ -6,6 +6,9 @@ import json
 import os
 import subprocess
 import sys
+import time
+import urllib.request
+from pathlib import Path
 
 from checks import check, equal, finish, wait_for
 from confluent_kafka import Consumer, Producer
@@ -116,12 +119,11 @@ def test_keys_in_other_shards():
     for distribution in "keys", "kafka":
         sluice("stream", "create", distribution, "--shards", "4", "--distribution", distribution)
         produce(distribution, *({"key": "k", "value": str(p), "partition": p} for p in range(4)))
-    done = run("get", "keys", "--key", "k")
-    equal(
-        "only the key's shard is read", done.stdout, b"%d\n" % (hashlib.md5(b"k").digest()[0] // 64)
-    )
-    check("the command reports that", b"1 of 4 shards. Add --all-shards" in done.stderr, done)
-    equal("its advice", sorted(sluice("get", "keys", "--key", "k", "--all-shards")), list("0123"))
+    equal("all shards are read", sorted(sluice("get", "keys", "--key", "k")), list("0123"))
+    equal("as released", sorted(sluice("get", "keys", "--key", "k", "--all-shards")), list("0123"))
+    by_hash = sluice("get", "keys", "--key", "k", "--search", "hash")
+    equal("only the key's shard", by_hash, [str(hashlib.md5(b"k").digest()[0] // 64)])
+    refuses(2, "--key is repeated", "get", "keys", "--key", "k", "--key", "other")
     equal("a topic is read in full", sorted(sluice("get", "kafka", "--key", "k")), list("0123"))
     produce("keys", *({"key": "x" * 300, "value": "long", "partition": p} for p in range(4)))
     equal("a key that only Kafka allows", sluice("get", "keys", "--key", "x" * 300), ["long"] * 4)
@@ -129,6 +131,78 @@ def test_keys_in_other_shards():
     for _ in range(8):
         sluice("put", "auto", "--key", "k", data=b"spread")
     equal("distribution auto", sluice("get", "auto", "--key", "k"), ["spread"] * 8)
+
+
+def search(**request):
+    ready = json.loads(Path(os.environ["SLUICE_DEV_CLUSTER"], "ready.json").read_text())
+    url = ready["console"].rstrip("/") + "/api/records"
+    call = urllib.request.Request(url, json.dumps(request).encode(), {"X-Sluice": "1"})
+    with urllib.request.urlopen(call) as response:
+        return json.load(response)
+
+
+def test_api_search():
+    sluice("stream", "create", "api", "--shards", "2")
+    for i in range(3):
+        lines = "".join(f"k{n if n % 500 else 0} {i} {n}\n" for n in range(1500))
+        sluice("put", "api", "--key-regex", "^k[0-9]+", data=lines.encode())
+        if i < 2:
+            sluice("shard", "split", "api", str(i))
+    for key in "k0", "k1", "k777", "absent":
+        every = sluice("get", "api", "--key", key)
+        for limit in 1, 2, 100:
+            request = {"stream": "api", "key": key, "limit": limit}
+            newest = search(**request)
+            equal(f"newest {request}", [r["data"] for r in newest["records"]], every[-limit:])
+            page, found = search(**request, **{"from": "oldest"}), []
+            equal(f"oldest {request}", [r["data"] for r in page["records"]], every[:limit])
+            while page["records"]:
+                found += [r["data"] for r in page["records"]]
+                page = search(**request, shards=page["shards"])
+            equal(f"the next pages of {request}", sorted(found), sorted(every))
+            before = [
+                {"shard": s["shard"], "offset": 0, "until": s["from"]} for s in newest["shards"]
+            ]
+            older = search(**request | {"limit": 1000}, shards=before)["records"]
+            equal(f"the page before {request}", [r["data"] for r in older], every[:-limit])
+    first = search(stream="api", limit=1000, **{"from": "oldest"})
+    equal("closed shards are read", len(first["shards"]), 6)
+
+
+def test_deletes():
+    for distribution in "keys", "kafka":
+        name = f"deletes-{distribution}"
+        sluice("stream", "create", name, "--shards", "4", "--distribution", distribution)
+        keys = [*KEYS, "x" * 300, b"\xfe\n"]
+        produce(name, *({"key": k, "value": "v", "partition": i % 4} for i, k in enumerate(keys)))
+        produce(name, {"key": "k0", "value": "v", "partition": 3})
+        shown = sorted({line.split("\t")[0] for line in sluice("get", name, "--show-key")})
+        sluice("put", name, "--delete", "--null", data="\n".join([*shown, "absent"]).encode())
+        held = {"v": [], "": []}
+        for r in records(name):
+            held[r["data"]].append((r["key"], r["shard"], r.get("extras", {}).get("key_base64")))
+        equal("an absent key", [key for key, _, _ in held[""]].count("absent"), 1)
+        deleted = [entry for entry in held[""] if entry[0] != "absent"]
+        equal(f"{name}: a tombstone follows each value", sorted(deleted), sorted(held["v"]))
+
+
+def test_json_input():
+    sluice("stream", "create", "json", "--shards", "1")
+    for data, count in [
+        (b'\n{"a":1}\r\n \r\n[2]\n\n', 2),
+        (b'{"a":1}\ntext\n\n', 3),
+        (b"[INFO] a [b]\n\n", 2),
+        (b'{"a":\n{"a":1}\n', 2),
+    ]:
+        before = len(records("json"))
+        sluice("put", "json", data=data)
+        equal(f"the records of {data}", len(records("json")) - before, count)
+    before = len(records("json"))
+    for value in {"a": 1}, [{"a": n} for n in range(100000)]:
+        refuses(1, "Use --whole", "put", "json", data=json.dumps(value, indent=2).encode())
+    equal("formatted JSON stores nothing", len(records("json")), before)
+    sluice("put", "json", "--raw", data=b"[\n1\n]\n\n")
+    equal("--raw stores each line", len(records("json")), before + 4)
 
 
 def test_key_in_aggregate():
@@ -168,6 +242,13 @@ def test_fields():
     equal(
         "after the offset", sluice("get", "fields", "--show-key", "--kafka-offsets")[0], "0:0\tk\tv"
     )
+    for line in sluice("get", "fields", "--show-key"):
+        if key := line.split("\t")[0]:
+            equal(f"{key} is found", sluice("get", "fields", "--key", key, "--show-key"), [line])
+            equal("also by the API", len(search(stream="fields", key=key)["records"]), 1)
+    for key in "AP4=", "0x00fe":
+        equal(f"the binary key {key}", sluice("get", "fields", "--key", key), ["v"])
+    equal("an integer", len(search(stream="fields", key="254", integer_keys=True)["records"]), 1)
     equal("JSON has them already", records("fields", "--show-key"), records("fields"))
 
 
@@ -223,6 +304,7 @@ def test_group():
     sluice("stream", "create", "b", "--shards", "1")
     write("a", 0, [1, 9, 2, 3, 4])
     sluice("shard", "split", "a", "0")
+    split_ms = int(time.time() * 1000)
     write("a", 0, [5, 10, 6])
     write("a", 1, [2, 7])
     write("b", 0, [8, 1, 1, 3, 8])
@@ -246,7 +328,10 @@ def test_group():
     equal("oldest", reset("g", "--start", "oldest"), [0, 0, 2])
     equal("offsets", reset("g", "--stream", "a", "--offsets", "1:1"), [0, 1, 2])
     for second, expected in (0, [0, 0, 2]), (4, [1, 1, 4]), (10, [6, 2, 5]), (11, [8, 2, 5]):
-        equal("a time", reset("g", "--start", str(EPOCH_MS + second * 1000)), expected)
+        equal("a time", reset("g", "--timestamp", str(EPOCH_MS + second * 1000)), expected)
+    equal("--start is an arrival time", reset("g", "--start", "-1h"), [0, 0, 2])
+    equal("after the split", reset("g", "--start", str(split_ms)), [5, 0, 2])
+    equal("after all records", reset("g", "--start", str(int(time.time() * 1000))), [8, 2, 5])
 
     producer = Producer(KAFKA | {"transactional.id": "t"})
     producer.init_transactions()

@@ -186,6 +186,17 @@ def serializers():
     equal("the console decodes keys", page[3].get("decoded_key"), "7")
     for record, reason in zip(page[4:], reasons, strict=True):
         matches("the console has the reason", record.get("decode_error"), reason)
+    with_key = [r["offset"] for r in page if r.get("decoded_key") == "7"]
+    found = lines("get", "orders", "--key", 7, "--format", "json")
+    equal("get finds a decoded key", [r["offset"] for r in found], with_key)
+    equal("and shows it", sluice("get", "orders", "--show-key", "--limit", 1)[:2], "7\t")
+    found = api("records", stream="orders", key="7")["records"]
+    equal("the console finds it", [r["offset"] for r in found], with_key)
+    found = api("records", stream="orders", text=page[0]["decoded_data"])["records"]
+    equal("and decoded data", found[0]["offset"], 0)
+    sluice("put", "copy", "--delete", stdin=b"7")
+    deleted = lines("get", "copy", "--last", 1, "--format", "json")[0]
+    equal("put deletes it", deleted["decoded"], {"key": 7, "data": None})
     latest = api("schema_get", stream="orders", select="LATEST_KEY")["schema"]
     matches("the subject of the keys has a latest version", latest["text"], "long")
     matches(

@@ -25,6 +25,7 @@ export interface ReadOptions {
   partition: number | null;
   offset: number;
   key: string;
+  integer_keys: boolean;
   text: string;
 }
 interface Found {
@@ -98,8 +99,9 @@ export function reader(stream: string, w: ReadOptions): Reader {
   let below: Row[] = [];
   let left = 0;
   const filtered = w.key !== "" || w.text !== "";
+  const filter = { key: w.key, integer_keys: w.integer_keys, text: w.text, partial: true };
   const fetchRecords = (signal: AbortSignal, more: object): Promise<Found> =>
-    call("records", { stream, key: w.key, text: w.text, limit: PAGE_RECORDS, ...more }, signal);
+    call("records", { stream, ...filter, limit: PAGE_RECORDS, ...more }, signal);
   const shards = async (signal: AbortSignal): Promise<ShardInfo[]> => {
     type Reply = { stream: StreamInfo };
     const info = (await call<Reply>("stream_describe", { name: stream }, signal)).stream;

@@ -68,6 +68,23 @@ const csvLine = (r: Row, integerKeys: boolean): string =>
     r.extras?.null_value ? "" : csvText(dataText({ ...r, decode_error: undefined })),
   ].join()}\r\n`;
 
+const MATCHES_MAX = 5000;
+
+/** Loads pages until a search has no more. Throws if it has too many matches for the page. */
+export async function readRest(
+  count: () => number,
+  hasMore: () => boolean,
+  loadPage: () => Promise<void>,
+): Promise<void> {
+  while (hasMore()) {
+    if (count() > MATCHES_MAX) {
+      const message = `Nothing was saved, because more than ${MATCHES_MAX} records match.`;
+      throw new ApiError("TOO_LARGE", message, "Export them with 'sluice get' or SQL.", 0);
+    }
+    await loadPage();
+  }
+}
+
 /** Saves the complete records, or throws and saves nothing. */
 export async function downloadRecords(
   stream: string,

@@ -7,7 +7,7 @@ import { may } from "./may";
 import type { Where } from "./pages";
 import { errorBanner } from "./parts";
 import { type From, type Reader, reader } from "./reader";
-import { downloadRecords, readWhole } from "./record_download";
+import { downloadRecords, readRest, readWhole } from "./record_download";
 import { parseExtras, renderExtras } from "./record_extras";
 import { dataBytes, dataText, hasNullKey, keyText } from "./record_text";
 import type { Row, Stored } from "./types";
@@ -257,6 +257,7 @@ const numberIn = (input: HTMLInputElement): number | null =>
 export function records(stream: string, where: Where): Page {
   let abort = new AbortController();
   let source: Reader | null = null;
+  let [filtered, fromNewest] = [false, true]; // of the search in `source`
   let interrupted = false; // true while the followed shards cannot be read
   const errorView = errorBanner();
   const from = h(
@@ -300,18 +301,30 @@ export function records(stream: string, where: Where): Page {
     recordOf.set(both[0], r);
     return both;
   };
+  /** A search is saved with all of its matches, so the remaining ones are listed first. */
   const download = (format: "jsonl" | "csv"): void => {
-    const oldestFirst = shown()
-      .map((row) => recordOf.get(row)!)
-      .reverse();
+    const saveShown = (): Promise<void> => {
+      const oldestFirst = shown()
+        .map((row) => recordOf.get(row)!)
+        .reverse();
+      return downloadRecords(stream, oldestFirst, { format, integerKeys: integerKeys.checked });
+    };
+    const loadRest = (signal: AbortSignal): Promise<void> =>
+      readRest(
+        () => shown().length,
+        () => (fromNewest ? source!.hasOlder() : source!.hasNewer()),
+        () => (fromNewest ? loadOlder : loadNewer)(signal),
+      );
     errorView.show(null);
-    downloadRecords(stream, oldestFirst, { format, integerKeys: integerKeys.checked }).catch(
-      errorView.show,
-    );
+    if (savesSearch()) void runSteps(loadRest, saveShown);
+    else saveShown().catch(errorView.show);
   };
+  const savesSearch = (): boolean => filtered && !follow.checked;
+  const downloadScope = h("span.quiet");
   const downloads = h(
     "span",
     { hidden: true },
+    downloadScope,
     h("button.small", { onclick: () => download("jsonl") }, "Download JSON"),
     h("button.small", { onclick: () => download("csv") }, "Download CSV"),
   );
@@ -367,6 +380,7 @@ export function records(stream: string, where: Where): Page {
   const updateStatus = (): void => {
     const n = shown().length;
     downloads.hidden = n === 0;
+    fill(downloadScope, savesSearch() ? "All matches: " : "This list: ");
     newer.hidden = follow.checked || !source?.hasNewer();
     older.hidden = !source?.hasOlder();
     const left = source?.unfollowed() ?? 0;
@@ -445,11 +459,13 @@ export function records(stream: string, where: Where): Page {
       partition: numberIn(partition),
       offset: numberIn(offset) ?? 0,
       key: key.value,
+      integer_keys: integerKeys.checked,
       text: text.value,
     };
     const next = reader(stream, wanted);
     await next.begin(signal);
     source = next;
+    [filtered, fromNewest] = [wanted.key + wanted.text !== "", wanted.from === "newest"];
     for (const body of [...rows.tBodies]) body.remove();
   };
   const first = async (signal: AbortSignal): Promise<void> => {
