@@ -28,12 +28,15 @@ struct lag_query {
     uint64_t group, offset, time_ms;
     int kind;
     bool known;
+    bool beyond_end; /* the checkpoint is past the end of an open shard */
+    bool from_leader;
     bool provisional; /* a search by time has stopped at an open transaction */
     uint64_t run;     /* of the application, when the query started */
     uint64_t readable_offset, records, millis, undecided;
 };
 
 static void continue_round(struct application *a);
+static void query_node(struct lag_query *q, uint32_t node);
 
 struct application *application_of_round(struct lane *l, uint64_t group, uint64_t round)
 {
@@ -47,11 +50,16 @@ static void on_query_done(struct lane *l, void *arg)
 {
     struct lag_query *q = arg;
     struct application *a = application_of_round(l, q->application, q->round);
+    if (a != NULL && q->known && q->beyond_end && !q->from_leader && !l->closing) {
+        query_node(q, 0); /* a follower may not have those records yet */
+        return;
+    }
     if (a != NULL) {
         struct leases *t = application_get_shown_leases(a);
         struct application_lease *lease = t != NULL ? leases_find(t, q->stream_id, q->shard) : NULL;
         if (lease != NULL) {
-            lease->lag_known = q->known && !(lease->is_start_unknown && q->records > 0);
+            lease->lag_known =
+                q->known && !q->beyond_end && !(lease->is_start_unknown && q->records > 0);
             lease->records_behind = q->records;
             lease->millis_behind = q->millis;
             lease->records_undecided = q->undecided;
@@ -79,7 +87,6 @@ static void on_query_done(struct lane *l, void *arg)
 /* ---- local replica ---- */
 
 static void query_local_replica(struct lane *l, void *arg);
-static void query_node(struct lag_query *q, uint32_t node);
 
 /* Only a request can wait for the stream's compacted copy. */
 static void query_own_node(struct lane *l, void *arg)
@@ -121,6 +128,8 @@ static void query_local_replica(struct lane *l, void *arg)
             lane_run(q->from, query_own_node, q);
             return;
         }
+        q->beyond_end = q->kind == SLUICE__POSITION__KIND__AT_OFFSET && !s->state.closed &&
+                        q->offset > s->state.next;
         q->readable_offset = offset;
         q->records = shard_stable_offset(s) - min_u64(offset, shard_stable_offset(s));
         q->millis = shard_millis_behind(s, offset);
@@ -139,6 +148,8 @@ static void on_position_reply(const struct front_shard_result *r, void *arg)
     const Sluice__PositionReply *m = (const Sluice__PositionReply *)r->reply;
     q->known = m != NULL && m->end_offset + m->unstable >= m->offset + m->absent;
     if (q->known) {
+        q->beyond_end = q->kind == SLUICE__POSITION__KIND__AT_OFFSET && !m->closed &&
+                        q->offset > m->end_offset + m->unstable;
         q->readable_offset = m->offset;
         q->records = m->end_offset - min_u64(m->offset + m->absent + m->aborted, m->end_offset);
         q->provisional = q->kind == SLUICE__POSITION__KIND__AT_TIME && m->unstable > 0 &&
@@ -153,6 +164,7 @@ static void on_position_reply(const struct front_shard_result *r, void *arg)
 /* Node 0 stands for the shard's leader. */
 static void query_node(struct lag_query *q, uint32_t node)
 {
+    q->from_leader = node == 0;
     Sluice__Position m = SLUICE__POSITION__INIT;
     m.stream_id = (ProtobufCBinaryData){sizeof q->stream_id, q->stream_id};
     m.shard = q->shard;

@@ -2,7 +2,8 @@
  * sends them as itself, because the results also serve the metrics. summary.c filters them.
  *
  * A partition without an offset is measured from its start. If it has no records, its lag is 0.
- * Otherwise, the lag is unknown: it depends on auto.offset.reset, which clients do not send. */
+ * Otherwise, the lag is unknown: it depends on auto.offset.reset, which clients do not send. So does
+ * the lag of an offset beyond the partition's end. */
 #include "server/kafka/groups/lag.h"
 
 #include "server/front/front.h"
@@ -19,6 +20,7 @@ struct kafka_lag_probe {
     uint64_t base;                 /* of the shard */
     uint64_t empty_end;            /* of the partition, if the shard is its last and is empty */
     uint64_t next;                 /* the Kafka offset after the shard; 0 if it has not ended */
+    bool needs_leader;             /* a follower may not have the committed offset yet */
 };
 
 struct kafka_lag_run {
@@ -56,7 +58,7 @@ static void send_probe(struct kafka_lag_probe *probe, uint64_t offset)
     const struct map_shard *shard = map_partition_locate(p, offset, &m.offset);
     if (shard == NULL) {
         row->end_offset = map_partition_reported_end(s, p, 0);
-        row->lag_known = true;
+        row->lag_known = offset <= p->end;
         return;
     }
     m.stream_id = (ProtobufCBinaryData){sizeof row->stream_id, row->stream_id};
@@ -66,11 +68,12 @@ static void send_probe(struct kafka_lag_probe *probe, uint64_t offset)
     probe->base = shard->base;
     probe->empty_end = shard->ended ? 0 : map_partition_reported_end(s, p, 0);
     probe->next = shard->ended ? shard->base + shard->ended_offset : 0;
-    const struct front_shard_request request = {
-        .kind = FRAME_POSITION,
-        .message = &m.base,
-        .route = run->options.group[0] != '\0' ? FRONT_ROUTE_LEADER : FRONT_ROUTE_NEAREST,
-        .timeout_ms = PROBE_TIMEOUT_MS};
+    probe->needs_leader |= run->options.group[0] != '\0';
+    const struct front_shard_request request = {.kind = FRAME_POSITION,
+                                                .message = &m.base,
+                                                .route = probe->needs_leader ? FRONT_ROUTE_LEADER
+                                                                             : FRONT_ROUTE_NEAREST,
+                                                .timeout_ms = PROBE_TIMEOUT_MS};
     probe->call = front_shard_call(run->client, &request, on_position, probe);
 }
 
@@ -133,8 +136,13 @@ static void on_position(const struct front_shard_result *result, void *user)
     struct kafka_lag_run *run = probe->run;
     struct kafka_group_row *row = probe->row;
     probe->call = NULL;
-    if (result->code == 0) {
-        const Sluice__PositionReply *m = (const Sluice__PositionReply *)result->reply;
+    const Sluice__PositionReply *m = (const Sluice__PositionReply *)result->reply;
+    if (result->code == 0 && start_offset(row) > probe->base + m->end_offset + m->unstable) {
+        if (!probe->needs_leader) {
+            probe->needs_leader = true;
+            send_probe(probe, start_offset(row));
+        }
+    } else if (result->code == 0) {
         row->records_behind +=
             m->end_offset - min_u64(m->offset + m->absent + m->aborted, m->end_offset);
         row->millis_behind = max_u64(row->millis_behind, m->millis_behind);

@@ -551,6 +551,22 @@ STORY(the_lag_is_known_also_while_nobody_reads)
     CHECK(millis >= 25000);
 }
 
+STORY(a_checkpoint_beyond_the_end_has_an_unknown_lag)
+{
+    struct application_run *p = start_application(w, 1);
+    p->mute = true;
+    run_workers(p, 3000);
+    for (unsigned i = 0; i < START; i++) {
+        p->workers[0].holds[i].offset = i == 0; /* all shards are empty */
+    }
+    send_checkpoints(p, 0);
+    run_ms(w, 12000);
+    Sluice__Application m = SLUICE__APPLICATION__INIT;
+    m.stream_id = (ProtobufCBinaryData){16, w->stream_id};
+    const Sluice__ApplicationReply *r = call_application_leader(w, FRAME_APPLICATION, &m);
+    CHECK(!r->application->leases[0]->lag_known && r->application->leases[1]->lag_known);
+}
+
 /* These workers list only released leases, as if they had forgotten the others. */
 STORY(an_unlisted_lease_comes_with_its_counts)
 {
@@ -662,6 +678,7 @@ int main(void)
         cmocka_unit_test(shards_that_split_go_on_with_their_children),
         cmocka_unit_test(a_leader_that_was_replaced_renews_no_lease),
         cmocka_unit_test(the_lag_is_known_also_while_nobody_reads),
+        cmocka_unit_test(a_checkpoint_beyond_the_end_has_an_unknown_lag),
         cmocka_unit_test(an_unlisted_lease_comes_with_its_counts),
         cmocka_unit_test(a_reset_restarts_all_shards),
         cmocka_unit_test(a_storm_never_makes_two_holders),

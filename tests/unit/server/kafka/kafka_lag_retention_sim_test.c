@@ -156,6 +156,21 @@ STORY(only_new_topics_get_the_default_retention)
     CHECK(setting_is(c, "retention.ms", "-1"));
 }
 
+STORY(an_offset_beyond_the_end_has_an_unknown_lag)
+{
+    struct kafka_client *c = open_topic(w, 3);
+    write_to(c, 0, numbered(0, 3));
+    commit_offset(c, 4);
+    run_ms(w, 11000);
+    CHECK(!query_group(w, "")->lag_known && !describe_group(w)->lag_known);
+    write_to(c, 0, numbered(0, 1));
+    CHECK(lags_by(w, 0));
+    txn_split_first_shard(w);
+    CHECK(lags_by(w, 0));
+    commit_offset(c, 1000);
+    CHECK(!query_group(w, "")->lag_known && !describe_group(w)->lag_known);
+}
+
 STORY(offsets_expire_by_the_setting)
 {
     struct kafka_client *c = open_topic(w, 3);
@@ -174,6 +189,7 @@ int main(void)
         cmocka_unit_test(a_partition_without_an_offset_has_an_unknown_lag_if_it_has_records),
         cmocka_unit_test(a_member_that_has_never_committed_has_an_unknown_lag),
         cmocka_unit_test(only_new_topics_get_the_default_retention),
+        cmocka_unit_test(an_offset_beyond_the_end_has_an_unknown_lag),
         cmocka_unit_test(offsets_expire_by_the_setting),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
