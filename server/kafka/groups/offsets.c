@@ -141,11 +141,28 @@ static void move_offset(struct kafka_group_list *from, size_t index, struct kafk
     kafka_group_list_insert(to, index, o);
 }
 
-/* Parked offsets must never take the space of live ones. */
+/* Offsets that are parked or past their retention must never take the space of live ones. */
+static bool has_spare_capacity(const struct kafka_groups *t)
+{
+    return t->bytes <= KAFKA_GROUPS_BYTES_MAX / 2 && t->groups.n <= KAFKA_GROUPS_MAX / 2;
+}
+
 static bool may_park(const struct kafka_groups *t)
 {
-    return t->keep_deleted_ms > 0 && t->bytes <= KAFKA_GROUPS_BYTES_MAX / 2 &&
-           t->groups.n <= KAFKA_GROUPS_MAX / 2;
+    return t->keep_deleted_ms > 0 && has_spare_capacity(t);
+}
+
+uint64_t kafka_group_offsets_retention_ms(const struct kafka_group *g)
+{
+    const struct kafka_groups *t = g->table;
+    uint64_t ms = t->retention_ms;
+    bool extends = ms >= KAFKA_GROUP_RETENTION_MS && has_spare_capacity(t);
+    const struct kafka_group_offset *o = NULL;
+    while (extends && (o = kafka_group_offset_next_topic(g, o)) != NULL) {
+        const struct map_stream *s = cluster_map_stream_by_id(t->map, o->topic_id);
+        ms = max_u64(ms, s != NULL ? map_stream_retention_ms(s) : 0);
+    }
+    return ms;
 }
 
 void kafka_group_offset_set(struct kafka_group *g, const struct kafka_group_offset *offset)

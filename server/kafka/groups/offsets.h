@@ -45,6 +45,9 @@ bool kafka_group_offset_admit(struct kafka_group *g, const struct kafka_group_of
 /* Copies an offset into the group. */
 void kafka_group_offset_set(struct kafka_group *g, const struct kafka_group_offset *offset);
 void kafka_group_offset_remove(struct kafka_group *g, size_t index);
+/* Returns how long an idle group keeps its offsets. Unless the table's retention was shortened or
+ * its space is needed, that is at least as long as its topics keep their records. */
+uint64_t kafka_group_offsets_retention_ms(const struct kafka_group *g);
 /* Parks or removes the offsets of deleted topics, and brings back those of restored ones. */
 void kafka_group_offsets_prune(struct kafka_group *g);
 /* Removes the parked offsets whose time is over or whose space is needed, or all of them. */

@@ -281,8 +281,8 @@ void kafka_groups_expire(struct kafka_groups *t, uint64_t expiry_ms)
         kafka_group_offsets_prune(g);
         kafka_group_parked_expire(g, false);
         kafka_growth_expire_markers(g);
-        uint64_t retention_ms =
-            g->offsets.n + g->parked.n > 0 ? t->retention_ms : KAFKA_UNUSED_GROUP_RETENTION_MS;
+        uint64_t retention_ms = g->offsets.n + g->parked.n > 0 ? kafka_group_offsets_retention_ms(g)
+                                                               : KAFKA_UNUSED_GROUP_RETENTION_MS;
         if (!kafka_group_is_in_use(g) && g->active_ms + retention_ms <= expiry_ms) {
             if (g->offsets.n > 0) {
                 kafka_group_report(g, KAFKA_EVENT_EXPIRED, NULL);

@@ -28,6 +28,7 @@ static struct {
     struct cluster_map *map;
     uint64_t now_ms, n_requests, front_map_version;
     unsigned partitions[TOPICS]; /* 0: the topic does not exist */
+    uint64_t retention_ms;       /* of the topics */
     uint8_t incarnation;
     const char *forbidden; /* a topic or group */
     unsigned level;
@@ -53,6 +54,7 @@ static inline void publish_map(uint64_t version)
             struct map_stream s = {.id = {(uint8_t)i, rig.incarnation},
                                    .account = ACCOUNT,
                                    .created_ms = rig.incarnation,
+                                   .settings.retention_ms = rig.retention_ms,
                                    .n_partitions = rig.partitions[i],
                                    .partitions = xcalloc(rig.partitions[i], sizeof *s.partitions)};
             snprintf(s.name, sizeof s.name, "%s", topic_names[i]);

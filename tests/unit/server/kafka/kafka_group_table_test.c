@@ -425,6 +425,19 @@ static void a_group_expires_without_members_and_commits(void **state)
     assert_int_equal(rig.events[KAFKA_EVENT_EXPIRED], 1);
 }
 
+static void offsets_stay_as_long_as_their_topic_keeps_records(void **state)
+{
+    (void)state;
+    rig.retention_ms = 3ull * KAFKA_GROUP_RETENTION_MS;
+    set_partitions(0, 2);
+    commit(outsider("g"), "a", 0, 5);
+    advance(rig.retention_ms - 1);
+    assert_int_equal(committed("a", 0), 5);
+    advance(1);
+    assert_int_equal(items_count(rig.items), 0);
+    rig.retention_ms = 0;
+}
+
 static void deletion_spares_what_members_use(void **state)
 {
     (void)state;
@@ -629,6 +642,7 @@ int main(void)
         RIG_TEST(parked_offsets_expire),
         RIG_TEST(k7_a_partition_is_missing_only_in_a_current_map),
         RIG_TEST(a_group_expires_without_members_and_commits),
+        RIG_TEST(offsets_stay_as_long_as_their_topic_keeps_records),
         RIG_TEST(deletion_spares_what_members_use),
         LEVEL_14_TEST(below_level_15_a_full_table_refuses_only_growth),
         LEVEL_14_TEST(level_14_items_match_the_golden_file),
