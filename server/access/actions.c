@@ -194,6 +194,9 @@ static void stream_reshard(struct actions *a)
     bool reads = m->kind == SLUICE__STREAM_RESHARD__KIND__KAFKA_READ;
     if (reads || m->kind == SLUICE__STREAM_RESHARD__KIND__KAFKA_WRITE) {
         need(a, actions_of_shard(reads ? FRAME_FETCH : FRAME_PUT));
+        if (m->group[0] != '\0') {
+            detail(a, "group %s", m->group);
+        }
         return;
     }
     need(a, m->kind == SLUICE__STREAM_RESHARD__KIND__SPLIT ? &split : m->kind == SLUICE__STREAM_RESHARD__KIND__MERGE ? &merge : &count);

@@ -55,9 +55,6 @@ static bool worth_a_line(const struct call *call, enum audit_outcome outcome, in
 {
     bool named = call->asked.action[0] != '\0'; /* without a name it was no request: malformed, or refused before it was read */
     bool quiet = call->was_forwarded || call->kind == FRAME_FORM; /* a node that waits to be admitted asks again and again */
-    if (call->kind == FRAME_STREAM_RESHARD && call->caller.kind == CALLER_NODE) {
-        return false; /* a notice of Kafka's reads, which changes no shard */
-    }
     return call->c->o.audit != NULL && named && !call->read && (!quiet || outcome != AUDIT_FAILED || sluice_error_outcome(code) == SLUICE_UNKNOWN);
 }
 

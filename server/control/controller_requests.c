@@ -15,6 +15,7 @@
 #include "server/control/placement/placement.h"
 #include "server/control/placement/stream_replicas.h"
 #include "server/control/recovery/recovery.h"
+#include "server/control/streams/key_moves.h"
 #include "server/control/streams/streams.h"
 #include "server/state/map/map_migration.h"
 #include "server/state/map/map_view.h"
@@ -317,6 +318,7 @@ static void lead_update(struct call *call)
         e.kafka_splits = (uint8_t)m->kafka_splits;
         e.reset_peak = scaling_releases_capacity(c, m, s);
         int code = scaling_check_update(c, m, s, call->reason);
+        code = code == SLUICE_E_OK ? key_moves_check_update(call, m, s) : code;
         if (code != SLUICE_E_OK) {
             call_error(call, code, call->reason);
         } else if (!store_guard_holds_retention(call, s, &e)) {

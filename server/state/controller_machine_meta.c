@@ -194,9 +194,13 @@ void machine_stream_change(struct controller_machine *m, const struct controller
         now.version++; /* shards hear of it through their own logs (rule F32) */
         s->settings = now;
     }
-    /* Under Kafka's readers, a repeated request also starts a warm-up that has had to wait. */
-    uint32_t warm_before =
-        m->time_ms < map_scaling_read_pause_end_ms(s->scaling) ? 0 : s->warm_mibps;
+    /* During a pause, a repeated request also starts a warm-up that has had to wait. */
+    bool may_be_paused =
+        m->time_ms < map_scaling_read_pause_end_ms(s->scaling) ||
+        (m->level >= FEATURE_LEVEL_SAFE_DEFAULTS &&
+         (s->settings.cleanup != CLEANUP_DELETE ||
+          (s->scaling_paused_until_ms != 0 && s->scaling_paused_until_ms <= m->time_ms)));
+    uint32_t warm_before = may_be_paused ? 0 : s->warm_mibps;
     bool warms_up =
         e->warm && e->warm_mibps > warm_before && m->level >= FEATURE_LEVEL_SCALING_LIMITS;
     if (on_demand && (!s->on_demand || warms_up) && m->level >= FEATURE_LEVEL_SCALING) {

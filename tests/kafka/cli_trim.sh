@@ -25,7 +25,8 @@ put a 1
 put b 2
 put a 3
 put c 4
-run shard split table 0 --at 340282366920938463463374607431768211454 # shard 1 gets every key
+# Shard 1 gets every key.
+run shard split table 0 --force --at 340282366920938463463374607431768211454
 put d 5
 put d 6
 put e 7

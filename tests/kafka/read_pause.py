@@ -1,6 +1,7 @@
 """Overloads on-demand streams that Kafka clients use; read_pause.sh runs it.
 
-Time runs 30 times as fast for the scaling, so a Fetch pauses it for 30 to 40 seconds.
+Time runs 30 times as fast for the scaling, so a Fetch pauses it for 30 to 40 seconds, and a
+group for one to two minutes at a time.
 """
 
 import itertools
@@ -40,12 +41,20 @@ def find_warnings(stream):
     return re.findall(f"{WARNING}.*stream={stream} .*", logs)
 
 
-def count_held_back(stream):
+def read_audit():
+    logs = Path(os.environ["COMPAT_DIR"]).glob("node-*/data/audit/*.log")
+    return "".join(log.read_text() for log in logs)
+
+
+def read_metrics():
     opener = urllib.request.build_opener(urllib.request.ProxyHandler({}))
     addresses = re.findall(r"(?:127\.0\.0\.1|localhost):\d+", os.environ["ADMIN_ENDPOINTS"])
-    pages = "".join(opener.open(f"http://{a}/metrics").read().decode() for a in addresses)
+    return "".join(opener.open(f"http://{a}/metrics").read().decode() for a in addresses)
+
+
+def count_held_back(stream):
     pattern = rf'^sluice_stream_held_back_shards{{stream="{stream}".* (\d+)$'
-    return sum(map(int, re.findall(pattern, pages, re.MULTILINE)))
+    return sum(map(int, re.findall(pattern, read_metrics(), re.MULTILINE)))
 
 
 class Background(threading.Thread):
@@ -130,6 +139,12 @@ def readers_leave():
     equal("left: warnings", len(find_warnings("left")), 1)
     reader.stop()
     load = Load("left")
+    metric = r'pauses_scaling{group="left",.*stream="left"} 1'
+    check("left: a metric names the group", until(20, lambda: re.search(metric, read_metrics())))
+    for line in 'kafka:Fetch.*stream/left.*"kind":"anyone"', "sluice:PauseScaling.*group left":
+        check(f"left: the audit log has {line}", re.search(line, read_audit()))
+    sluice("group", "delete", "left")
+    wait_for("left: the pause ends", 150, lambda: not describe("left")["scaling_pause"])
     await_growth("left", "it scales again without readers")
     equal("left: no pause is reported", describe("left")["scaling_pause"], None)
     load.stop()

@@ -17,7 +17,10 @@ short='[5400000,2,1073741824,"delete","keys",1,{}]'
 same "its settings" "$short" "$(settings short)"
 status "a compacted stream" 0 "$sluice" stream create table --distribution kafka --shards 2 \
     --cleanup compact --retention 5m --tombstone-retention 1h
-status "more than twice the shards" 0 "$sluice" stream update table --shards 5
+status "more shards without --force" 1 "$sluice" stream update table --shards 5
+told "the refusal" 'deleted keys can return.*--force'
+status "a split without --force" 1 "$sluice" shard split table 0
+status "more than twice the shards" 0 "$sluice" stream update table --shards 5 --force
 table='[-1,1000000,-1,"compact","kafka",5,{"delete.retention.ms":"3600000"}]'
 same "its settings" "$table" "$(settings table)"
 status "it is described" 0 "$sluice" stream describe table

@@ -150,6 +150,7 @@ static void reshard(struct env_timer *t)
         return;
     }
     Sluice__StreamReshard m = SLUICE__STREAM_RESHARD__INIT;
+    m.force = true; /* the stream may be compacted */
     m.name = (char *)(uintptr_t) "copies";
     m.kind = SLUICE__STREAM_RESHARD__KIND__COUNT;
     m.target = 1 + (uint32_t)env_random_below(a->env, OPEN_MAX);

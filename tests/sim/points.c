@@ -163,6 +163,7 @@ static void next_errand(struct env_timer *t)
         break;
     case 2: {
         Sluice__StreamReshard m = SLUICE__STREAM_RESHARD__INIT;
+        m.force = true; /* the stream may be compacted */
         m.name = (char *)"errand";
         m.kind = SLUICE__STREAM_RESHARD__KIND__COUNT;
         m.target = 3;

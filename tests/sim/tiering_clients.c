@@ -88,6 +88,7 @@ static void ignore_result(const struct sluice_result *r, void *user)
 static void reshard(struct tiering_clients *a)
 {
     Sluice__StreamReshard m = SLUICE__STREAM_RESHARD__INIT;
+    m.force = true; /* the stream may be compacted */
     m.name = (char *)TIERING_BRIEF_NAME;
     m.kind = SLUICE__STREAM_RESHARD__KIND__COUNT;
     m.target = 1 + (uint32_t)pick(a, 2);

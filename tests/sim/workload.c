@@ -297,6 +297,7 @@ static void choose_reshard(struct workload *l, const Sluice__StreamInfo *info)
     }
     qsort(open, n, sizeof *open, by_first);
     Sluice__StreamReshard m = SLUICE__STREAM_RESHARD__INIT;
+    m.force = true; /* the stream may be compacted */
     struct hash128 at;
     m.name = (char *)"s";
     size_t i = env_random_below(l->producer_env, n);

@@ -274,7 +274,7 @@ class Run:
     def reshard(self):
         stream = f"{self.name}_{self.r.choice(SOURCES)}"
         shards = [s["shard"] for s in self.sluice.json("shard", "list", stream) if s["open"]]
-        self.sluice("shard", "split", stream, self.r.choice(shards))
+        self.sluice("shard", "split", stream, self.r.choice(shards), "--force")
         self.put()
         self.update(self.edited())
 

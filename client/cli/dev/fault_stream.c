@@ -25,6 +25,9 @@ static bool request_send(struct dev_stream_fault *t, enum frame_kind kind,
 /* Returns why a real cluster would not split or merge this stream's shards, or NULL. */
 static const char *reshard_obstacle(const Sluice__StreamInfo *s, const struct dev_fault_request *r)
 {
+    if (s->topic != NULL && s->topic->cleanup > SLUICE__TOPIC_SETTINGS__CLEANUP__DELETE) {
+        return "is compacted, so that deleted keys could return";
+    }
     if (s->scaling_paused_until_ms != 0) {
         return s->scaling_pause == NULL || s->scaling_pause->keyed_writes
                    ? "does not scale, because Kafka producers have written keys to it"

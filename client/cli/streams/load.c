@@ -345,14 +345,19 @@ static bool is_warm_up_waiting(const Sluice__StreamLoadReply *r)
 static void print_pause(const Sluice__StreamLoadReply *r)
 {
     const Sluice__ScalingPause *p = r->pause;
-    char until[32];
-    cli_time_text(r->paused_until_ms, until);
-    cli_print_line("Scaling is paused until %s because of %s.", until, stream_topic_pause_cause(p));
+    char until[STREAM_PAUSE_END_MAX];
+    cli_print_line("Scaling is paused %s because of %s.",
+                   stream_topic_pause_end(r->paused_until_ms, until), stream_topic_pause_cause(p));
+    if (p != NULL && p->reads && !p->compacted) {
+        puts("Stopped groups count as readers; 'sluice group list --stream' shows them.");
+    }
     if (is_warm_up_waiting(r)) {
         printf("The warm throughput of %u MiB/s waits for the end of the pause, because new shards "
                "would move keys. To accept that, %s.\n",
                r->warm_mibps,
-               p == NULL || p->keyed_writes ? "add Kafka partitions" : "set it again");
+               p == NULL || p->keyed_writes ? "add Kafka partitions"
+               : p->compacted               ? "set it again with --force"
+                                            : "set it again");
     }
     if (p != NULL && p->overloaded_shards > 0) {
         cli_print_line("Shards that stay above the usual limits: %u. Readers that work shard by "
@@ -363,9 +368,12 @@ static void print_pause(const Sluice__StreamLoadReply *r)
 
 static void print_raised_limits(const Sluice__StreamLoadReply *r)
 {
-    const char *cause =
-        r->pause != NULL && r->pause->reads ? "Because of Kafka reads" : "For Kafka producers";
-    if (r->limit_percent > 100 && r->max_shards == 0) {
+    enum { SHARDS_MAX = 10000 }; /* a shard quota leaves the stream less capacity than that */
+    const char *cause = r->pause != NULL && r->pause->compacted ? "Because of compaction"
+                        : r->pause != NULL && r->pause->reads   ? "Because of Kafka reads"
+                                                                : "For Kafka producers";
+    if (r->limit_percent > 100 && r->max_shards == 0 &&
+        (r->limit_percent + 1ull) * r->n_shards > 100ull * SHARDS_MAX) {
         printf("%s, its shards now have practically no limits, because it has no "
                "maximum.\n",
                cause);

@@ -145,6 +145,7 @@ static int split(struct cli *c)
     struct hash128 at;
     m.name = (char *)(uintptr_t)c->words[0];
     m.kind = SLUICE__STREAM_RESHARD__KIND__SPLIT;
+    m.force = cli_flag(c, "force");
     if (!parse_shard(c, 1, &m.shard)) {
         return CLI_USAGE;
     }
@@ -167,6 +168,7 @@ const struct cli_command cli_shard_split = {
     "Split a shard in two. Each new shard takes part of the key range. Producers and consumers "
     "keep running. The command waits until the new shards accept records.",
     {{"at", "HASH", "first hash key of the upper shard (default: the middle of the range)"},
+     {"force", NULL, "even if the stream is compacted, so that deleted keys can return"},
      {"no-wait", NULL, "do not wait for the operation to finish"}},
     split};
 
@@ -175,6 +177,7 @@ static int merge(struct cli *c)
     Sluice__StreamReshard m = SLUICE__STREAM_RESHARD__INIT;
     m.name = (char *)(uintptr_t)c->words[0];
     m.kind = SLUICE__STREAM_RESHARD__KIND__MERGE;
+    m.force = cli_flag(c, "force");
     if (!parse_shard(c, 1, &m.shard) || !parse_shard(c, 2, &m.adjacent)) {
         return CLI_USAGE;
     }
@@ -190,7 +193,8 @@ const struct cli_command cli_shard_merge = {
     "Merge two adjacent shards. The key range of shard B must begin where the range of shard A "
     "ends. Producers and consumers keep running. The command waits until the new shard accepts "
     "records.",
-    {{"no-wait", NULL, "do not wait for the operation to finish"}},
+    {{"force", NULL, "even if the stream is compacted, so that deleted keys can return"},
+     {"no-wait", NULL, "do not wait for the operation to finish"}},
     merge};
 
 static int transfer(struct cli *c)

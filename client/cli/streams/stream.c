@@ -311,6 +311,7 @@ static int update(struct cli *c)
     }
     m.topic = topic.topic;
     m.record_max = (uint32_t)record_max;
+    m.force = cli_flag(c, "force");
     Sluice__StreamReply *reply = NULL;
     struct cli_undo undo = {.stream = m.name};
     stream_topic_note_minutes(c, &topic);
@@ -346,6 +347,7 @@ static int update(struct cli *c)
         to.name = m.name;
         to.kind = SLUICE__STREAM_RESHARD__KIND__COUNT;
         to.target = (uint32_t)shards;
+        to.force = m.force;
         status = cli_reshard(c, &to, cli_flag(c, "no-wait"), &reply);
     }
     if (status != 0 && changed != NULL) {
@@ -386,6 +388,7 @@ struct cli_command cli_stream_update = {
       "with --replicas 2: keep a third replica where there are three nodes. Kafka clients see two"},
      {"account", "ID", "with --limits or --replicas: the stream's account (default: yours)"},
      {"no-wait", NULL, "do not wait for the new shards or replicas"},
+     {"force", NULL, "move the keys of a compacted stream, so that deleted keys can return"},
      CLI_YES_OPTION},
     update};
 

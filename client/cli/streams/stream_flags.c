@@ -161,6 +161,7 @@ int stream_flags_complete_creation(struct cli *c, const Sluice__StreamUpdate *m)
         Sluice__StreamUpdate one = SLUICE__STREAM_UPDATE__INIT;
         Sluice__StreamReply *reply = NULL;
         one.name = m->name;
+        one.force = true; /* a new stream has no keys that could move */
         stream_option_set(o, &one, value);
         int status = cli_request(c, FRAME_STREAM_UPDATE, &one.base, NULL, &reply);
         status = status == CLI_DONE ? confirm_option(o, reply) : status;

@@ -187,7 +187,7 @@ static const char *cleanup_name(const Sluice__TopicSettings *t)
  * a Kafka client once set. */
 static bool has_own_field(const Sluice__Tag *config)
 {
-    static const char *const names[] = {"retention.ms",      "retention.bytes", "cleanup.policy",
+    static const char *const names[] = {"retention.ms", "retention.bytes", "cleanup.policy",
                                         "max.message.bytes", COMPACTION_MARKER};
     return str_in_list(config->key, names, ARRAY_LEN(names)) ||
            strchr(config->key, ':') != NULL || /* the cluster's own records, such as a migration */
@@ -218,7 +218,7 @@ static json_t *format_migration_progress(const Sluice__MigrationProgress *p)
 void stream_topic_print(const Sluice__StreamInfo *s)
 {
     const Sluice__TopicSettings *t = s->topic;
-    char size[UNITS_TEXT_MAX], until[TIME_TEXT_SIZE];
+    char size[UNITS_TEXT_MAX], until[STREAM_PAUSE_END_MAX];
     if (t == NULL) {
         return;
     }
@@ -246,8 +246,8 @@ void stream_topic_print(const Sluice__StreamInfo *s)
                units_format_size((uint64_t)t->retention_bytes, size));
     }
     if (s->scaling_paused_until_ms != 0) {
-        cli_time_text(s->scaling_paused_until_ms, until);
-        cli_print_line("scaling     paused until %s because of %s", until,
+        cli_print_line("scaling     paused %s because of %s",
+                       stream_topic_pause_end(s->scaling_paused_until_ms, until),
                        stream_topic_pause_cause(s->scaling_pause));
     }
     if (s->scaling_pause != NULL) {
@@ -297,6 +297,17 @@ void stream_topic_add_json(json_t *to, const Sluice__StreamInfo *s)
     json_object_set_new(to, "scaling_paused_until",
                         s->scaling_paused_until_ms != 0 ? json_string(until) : json_null());
     json_object_set_new(to, "scaling_pause", stream_topic_pause_json(s->scaling_pause));
+}
+
+const char *stream_topic_pause_end(uint64_t until_ms, char text[STREAM_PAUSE_END_MAX])
+{
+    if (until_ms / 1000 > UINT32_MAX) {
+        return "indefinitely";
+    }
+    char time[TIME_TEXT_SIZE];
+    cli_time_text(until_ms, time);
+    snprintf(text, STREAM_PAUSE_END_MAX, "until %s", time);
+    return text;
 }
 
 const char *stream_topic_pause_cause(const Sluice__ScalingPause *p)

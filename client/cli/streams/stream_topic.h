@@ -40,6 +40,9 @@ const char *stream_retention_text(const Sluice__StreamInfo *s, char text[UNITS_T
 void stream_topic_print(const Sluice__StreamInfo *s);
 void stream_topic_add_json(json_t *to, const Sluice__StreamInfo *s);
 
+enum { STREAM_PAUSE_END_MAX = 48 };
+/* Returns "until TIME" in `text`, or "indefinitely" for a pause without an end. */
+const char *stream_topic_pause_end(uint64_t until_ms, char text[STREAM_PAUSE_END_MAX]);
 /* These two take the pause of a stream's scaling, or NULL. */
 const char *stream_topic_pause_cause(const Sluice__ScalingPause *p);
 json_t *stream_topic_pause_json(const Sluice__ScalingPause *p);

@@ -67,6 +67,7 @@ void kinesis_SplitShard(struct call *c)
     Sluice__StreamReshard m = SLUICE__STREAM_RESHARD__INIT;
     m.name = (char *)s->name;
     m.kind = SLUICE__STREAM_RESHARD__KIND__SPLIT;
+    m.force = true;
     m.shard = shard->shard;
     m.hash = (ProtobufCBinaryData){.len = sizeof at.b, .data = at.b};
     call_native(c, FRAME_STREAM_RESHARD, &m.base, begun);
@@ -94,6 +95,7 @@ void kinesis_MergeShards(struct call *c)
     Sluice__StreamReshard m = SLUICE__STREAM_RESHARD__INIT;
     m.name = (char *)s->name;
     m.kind = SLUICE__STREAM_RESHARD__KIND__MERGE;
+    m.force = true;
     m.shard = lower->shard;
     m.adjacent = upper->shard;
     call_native(c, FRAME_STREAM_RESHARD, &m.base, begun);
@@ -150,6 +152,7 @@ void kinesis_UpdateShardCount(struct call *c)
     Sluice__StreamReshard m = SLUICE__STREAM_RESHARD__INIT;
     m.name = (char *)s->name;
     m.kind = SLUICE__STREAM_RESHARD__KIND__COUNT;
+    m.force = true;
     m.target = n->target;
     m.split_first = true;
     call_native(c, FRAME_STREAM_RESHARD, &m.base, count_begun);

@@ -19,6 +19,7 @@ static void changed(struct call *c, const struct sluice_result *r)
 static void update(struct call *c, const struct map_stream *s, Sluice__StreamUpdate *m, void (*done)(struct call *c, const struct sluice_result *r))
 {
     m->name = (char *)s->name;
+    m->force = m->mode != 0 || m->warm || m->distribution != 0; /* as in Kinesis, keys may move */
     call_native(c, FRAME_STREAM_UPDATE, &m->base, done);
 }
 

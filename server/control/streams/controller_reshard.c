@@ -1,6 +1,7 @@
 /* Requests to split, to merge, and for another number of shards: what is wrong with them is said here, before anything is proposed; the machine checks again. */
 #include "server/control/jobs/job_views.h"
 #include "server/control/limit_messages.h"
+#include "server/control/streams/key_moves.h"
 #include "server/control/streams/streams_impl.h"
 
 #include <stdio.h>
@@ -228,6 +229,10 @@ void lead_reshard(struct call *call)
     if (code == SLUICE_E_OK && e.kind == CONTROLLER_RESHARD_TARGET) {
         uint64_t children = reshard_count_children(s, e.target, c->map->level);
         code = limit_fits(c, 0, children, "cannot change the shard count", why) ? SLUICE_E_OK : SLUICE_E_TOO_LARGE;
+    }
+    if (!before && code == SLUICE_E_OK) {
+        code = key_moves_check_reshard(call, m, s);
+        err_set(why, "%s", code != SLUICE_E_OK ? call->reason : "");
     }
     if (!before && code == SLUICE_E_OK) {
         memcpy(e.request_id, m->request_id.data, 16);

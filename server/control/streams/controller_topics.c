@@ -6,6 +6,7 @@
 
 #include "proto/migration.h"
 #include "proto/util/err.h"
+#include "server/control/streams/key_moves.h"
 #include "server/control/streams/use_notice.h"
 #include "server/state/map/map_origins.h"
 #include "server/state/map/map_partitions.h"
@@ -181,16 +182,18 @@ bool reshard_is_of_partitions(const Sluice__StreamReshard *m, const struct map_s
            (m->kind == SLUICE__STREAM_RESHARD__KIND__COUNT && s->by_partition);
 }
 
-static void lead_read_notice(struct call *call, const struct map_stream *s)
+static void lead_read_notice(struct call *call, const struct map_stream *s, bool of_group)
 {
     const struct settings *settings = call->c->settings;
-    uint64_t needed_ms = controller_time(call->c) + use_notice_read_pause_ms(settings);
+    uint64_t pause_ms =
+        of_group ? use_notice_group_pause_ms(settings) : use_notice_read_pause_ms(settings);
+    uint64_t needed_ms = controller_time(call->c) + pause_ms;
     if (map_scaling_limits(s->scaling).read_until_ms >= needed_ms) {
         on_notice_recorded(call, &(struct controller_result){0}); /* another node was first */
         return;
     }
     struct controller_entry e = {.kind = CONTROLLER_PARTITION, .partition_op = PARTITION_OP_READ};
-    e.time_ms = needed_ms + use_notice_margin_ms(settings);
+    e.time_ms = needed_ms + (of_group ? pause_ms : use_notice_margin_ms(settings));
     memcpy(e.stream_id, s->id, sizeof e.stream_id);
     call_propose(call, &e, on_notice_recorded);
 }
@@ -198,7 +201,7 @@ static void lead_read_notice(struct call *call, const struct map_stream *s)
 void lead_partitions(struct call *call, const Sluice__StreamReshard *m, const struct map_stream *s)
 {
     if (m->kind == SLUICE__STREAM_RESHARD__KIND__KAFKA_READ) {
-        lead_read_notice(call, s);
+        lead_read_notice(call, s, m->group[0] != '\0');
         return;
     }
     uint64_t pause_ms = settings_retention_ms(call->c->settings, SCALING_PAUSE_HOURS);
@@ -215,6 +218,11 @@ void lead_partitions(struct call *call, const Sluice__StreamReshard *m, const st
     if (m->kind != SLUICE__STREAM_RESHARD__KIND__KAFKA_WRITE) {
         if (!scaling_admits_partitions(s, m->target, call->reason)) {
             call_error(call, SLUICE_E_LIMIT, call->reason);
+            return;
+        }
+        int code = key_moves_check_reshard(call, m, s);
+        if (code != SLUICE_E_OK) {
+            call_error(call, code, call->reason);
             return;
         }
         e.partition_op = PARTITION_OP_ADD;

@@ -9,7 +9,9 @@
 #include <string.h>
 
 #include "proto/base.h"
+#include "proto/internal_stream.h"
 #include "proto/util/calendar.h"
+#include "proto/util/lower_bound.h"
 #include "server/control/streams/scaling_pause.h"
 #include "server/control/streams/stream_events.h"
 #include "server/control/streams/streams_impl.h"
@@ -20,6 +22,7 @@
 enum {
     DAY_MS = 86400000,
     PROVISIONED_SAMPLE_MS = 4000,
+    COORDINATOR_NOTICE_MS = 30000, /* for a new coordinator to load its groups and report them */
     FULL_PERMILLE = 900, /* of the limit: the least average load of a shard that stays full */
     CLOSED_MAX = 2000,   /* merges stop once a stream has this many closed shards */
     /* merges stop once the cluster has this percentage of its maximum number of shards */
@@ -92,6 +95,31 @@ static uint32_t get_shard_limit(const struct controller *c, const struct map_str
     return (uint32_t)min_u64(stream_quota_shards(s) + more, STREAM_SHARDS_MAX);
 }
 
+/* Returns true if the stream has had Kafka readers, and a coordinator of its account may have been
+ * unable to renew their pause. */
+static bool may_lack_group_notice(const struct controller *c, const struct map_stream *s)
+{
+    if (!s->on_demand || map_scaling_read_pause_end_ms(s->scaling) == 0) {
+        return false;
+    }
+    const struct cluster_map *map = c->map;
+    const char *prefix = internal_kind_get(INTERNAL_KAFKA_GROUPS)->prefix;
+    unsigned i = LOWER_BOUND(k, map->n_streams,
+                             map_stream_compare(cluster_map_at(map, k), s->account, prefix) < 0);
+    for (; i < map->n_streams; i++) {
+        const struct map_stream *groups = cluster_map_at(map, i);
+        if (strcmp(groups->account, s->account) != 0 ||
+            !internal_stream_is(groups->name, INTERNAL_KAFKA_GROUPS)) {
+            break;
+        }
+        const struct actual_group *a = actual_group(c, groups->shards[0].group);
+        if (!group_led(c, a) || controller_now(c) - a->since_ms < COORDINATOR_NOTICE_MS) {
+            return true;
+        }
+    }
+    return false;
+}
+
 /* The caller frees in->shards. */
 static void collect_input(struct controller *c, const struct map_stream *s,
                           struct scaling_input *in)
@@ -104,6 +132,7 @@ static void collect_input(struct controller *c, const struct map_stream *s,
                    (uint64_t)cluster_shard_limit(c->map->level) / 100 * CLUSTER_CLOSED_PERCENT;
     uint64_t now = controller_time(c);
     uint64_t split_ms = s->scaling != NULL ? s->scaling->split_ms : 0;
+    bool paused = now < map_scaling_pause_end_ms(s, c->settings) || may_lack_group_notice(c, s);
     *in = (struct scaling_input){.stream = s,
                                  .limits = settings_write_limits(c->settings),
                                  .saved_s = (uint32_t)c->settings->saved_capacity_s,
@@ -120,7 +149,7 @@ static void collect_input(struct controller *c, const struct map_stream *s,
                                  .shards_max = STREAM_SHARDS_MAX,
                                  .max_shards = map_scaling_limits(s->scaling).max_shards,
                                  .period_ms = map_scaling_limits(s->scaling).period_ms,
-                                 .splits_paused = now < map_scaling_pause_end_ms(s, c->settings),
+                                 .splits_paused = paused,
                                  .merges_paused = now < use_notice_write_pause_end_ms(s, false)};
 }
 

@@ -57,6 +57,11 @@ static void write_remedy(struct scaling_pause *p, const struct map_stream *s,
         /* Rounding down keeps the warm throughput within the maximum. */
         write_count(&text, load != NULL ? shards * load->limits.bytes_per_s / MIB : 0);
     }
+    if (p->message.compacted) {
+        strbuf_puts(&text, p->message.keyed_writes ? "" : " --force");
+        strbuf_puts(&text, "', after which deleted keys can return");
+        return;
+    }
     strbuf_puts(&text, p->message.keyed_writes || hot
                            ? "', which moves keys"
                            : "' or set --kafka-splits automatic; both move keys");
@@ -74,7 +79,9 @@ bool scaling_pause_describe(struct scaling_pause *out, const struct map_stream *
     m->until_ms = map_scaling_pause_end_ms(s, settings);
     m->keyed_writes = now_ms < map_scaling_keyed_pause_end_ms(s, settings);
     m->reads = now_ms < map_scaling_read_pause_end_ms(s->scaling);
-    m->cause = (char *)(!m->reads          ? "Kafka writes with keys"
+    m->compacted = s->settings.cleanup != CLEANUP_DELETE;
+    m->cause = (char *)(m->compacted       ? "compaction"
+                        : !m->reads        ? "Kafka writes with keys"
                         : !m->keyed_writes ? "Kafka reads"
                                            : "Kafka writes with keys, and Kafka reads");
     for (unsigned i = 0; load != NULL && i < load->n; i++) {

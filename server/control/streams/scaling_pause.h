@@ -1,5 +1,5 @@
-/* scaling_pause.h: explains why an on-demand stream does not grow while Kafka clients use it. The
- * command line, the console and the log share this wording. */
+/* scaling_pause.h: explains why an on-demand stream does not grow while it is compacted or Kafka
+ * clients use it. The command line, the console and the log share this wording. */
 #ifndef SLUICE_SCALING_PAUSE_H
 #define SLUICE_SCALING_PAUSE_H
 

@@ -13,10 +13,16 @@
 #include "server/state/map/map_scaling.h"
 
 enum { NOTICE_INTERVAL_MS = 1000, READ_PAUSE_MINUTES = 15, MARGIN_MINUTES = 5 };
+enum { GROUP_PAUSE_MIN_MS = 20000 }; /* two ticks of a coordinator, whatever time-scale is */
 
 uint64_t use_notice_read_pause_ms(const struct settings *settings)
 {
     return settings_retention_ms(settings, 1) * READ_PAUSE_MINUTES / 60;
+}
+
+uint64_t use_notice_group_pause_ms(const struct settings *settings)
+{
+    return max_u64(settings_retention_ms(settings, 1) / 2, GROUP_PAUSE_MIN_MS);
 }
 
 uint64_t use_notice_margin_ms(const struct settings *settings)
@@ -24,21 +30,31 @@ uint64_t use_notice_margin_ms(const struct settings *settings)
     return settings_retention_ms(settings, 1) * MARGIN_MINUTES / 60;
 }
 
-/* Sends the notice, unless its slot of the rate limit has just been used. */
-static void send_notice(struct lane *l, uint64_t *next_ms, const struct map_stream *s,
-                        Sluice__StreamReshard *m, const struct control_as *as)
+/* Returns true if the slot of the rate limit is free, and takes it. */
+static bool take_slot(const struct lane *l, uint64_t *next_ms)
 {
     uint64_t now = env_now_ms(l->env);
     if (now < *next_ms) {
-        return;
+        return false;
     }
     *next_ms = now + NOTICE_INTERVAL_MS;
+    return true;
+}
+
+/* The audit log shows the notice under `action`. */
+static void send_notice(struct lane *l, const struct caller *caller, const char *action,
+                        const struct map_stream *s, Sluice__StreamReshard *m)
+{
+    const struct rights rights = lane_rights(l);
+    char arn[RIGHTS_ARN_MAX];
+    rights_stream_arn(&rights, s, arn);
+    const struct control_as as = {.caller = caller, .action = action, .resource = arn};
     m->name = (char *)s->name;
     m->account = (char *)s->account;
     m->stream_id = (ProtobufCBinaryData){.len = sizeof s->id, .data = (uint8_t *)s->id};
     size_t len;
     uint8_t *packed = message_pack(&m->base, &len);
-    lane_control(l, FRAME_STREAM_RESHARD, packed, len, as, NULL, NULL);
+    lane_control(l, FRAME_STREAM_RESHARD, packed, len, &as, NULL, NULL);
     free(packed);
 }
 
@@ -75,17 +91,20 @@ void use_notice_report_write(struct lane *l, const struct caller *caller,
     m.kind = SLUICE__STREAM_RESHARD__KIND__KAFKA_WRITE;
     m.target = partition;
     m.keyless = !keyed;
-    const struct rights rights = lane_rights(l);
-    char arn[RIGHTS_ARN_MAX];
-    rights_stream_arn(&rights, s, arn);
-    const struct control_as as = {.caller = caller, .action = "kafka:Produce", .resource = arn};
-    send_notice(l, &l->write_notice_ms[slot], s, &m, &as);
+    if (take_slot(l, &l->write_notice_ms[slot])) {
+        send_notice(l, caller, "kafka:Produce", s, &m);
+    }
 }
 
-/* The node sends this notice in its own name, because it changes no shard. */
-uint64_t use_notice_report_read(struct lane *l, const struct map_stream *s)
+static bool records_reads(const struct lane *l, const struct map_stream *s)
 {
-    if (l->map->level < FEATURE_LEVEL_KAFKA_READS || !use_notice_is_recorded(l->map, s)) {
+    return l->map->level >= FEATURE_LEVEL_KAFKA_READS && use_notice_is_recorded(l->map, s);
+}
+
+uint64_t use_notice_report_read(struct lane *l, const struct caller *caller,
+                                const struct map_stream *s)
+{
+    if (!records_reads(l, s)) {
         return UINT64_MAX;
     }
     uint64_t now_ms = env_wall_ms(l->env), pause_ms = use_notice_read_pause_ms(&l->settings);
@@ -95,8 +114,27 @@ uint64_t use_notice_report_read(struct lane *l, const struct map_stream *s)
     }
     Sluice__StreamReshard m = SLUICE__STREAM_RESHARD__INIT;
     m.kind = SLUICE__STREAM_RESHARD__KIND__KAFKA_READ;
-    const struct caller node = {.kind = CALLER_NODE, .node = l->node->identity.node_id};
-    send_notice(l, &l->read_notice_ms[s->id[0] % ARRAY_LEN(l->read_notice_ms)], s, &m,
-                &(struct control_as){.caller = &node});
+    if (take_slot(l, &l->read_notice_ms[s->id[0] % ARRAY_LEN(l->read_notice_ms)])) {
+        send_notice(l, caller, "kafka:Fetch", s, &m);
+    }
     return now_ms + NOTICE_INTERVAL_MS;
+}
+
+bool use_notice_group_is_due(const struct lane *l, const struct map_stream *s)
+{
+    /* A leader of release 0.6.0 grants a group only the pause of a read. */
+    uint64_t pause_ms = l->map->level >= FEATURE_LEVEL_SAFE_DEFAULTS
+                            ? use_notice_group_pause_ms(&l->settings)
+                            : use_notice_read_pause_ms(&l->settings);
+    return records_reads(l, s) &&
+           map_scaling_limits(s->scaling).read_until_ms < env_wall_ms(l->env) + pause_ms;
+}
+
+void use_notice_report_group(struct lane *l, const struct map_stream *s, const char *group)
+{
+    Sluice__StreamReshard m = SLUICE__STREAM_RESHARD__INIT;
+    m.kind = SLUICE__STREAM_RESHARD__KIND__KAFKA_READ;
+    m.group = (char *)group;
+    const struct caller node = {.kind = CALLER_NODE, .node = l->node->identity.node_id};
+    send_notice(l, &node, "sluice:PauseScaling", s, &m);
 }

@@ -16,6 +16,8 @@ enum { SCALING_PAUSE_HOURS = 1 }; /* after a write */
 
 /* Returns how long a read pauses scaling. */
 uint64_t use_notice_read_pause_ms(const struct settings *settings);
+/* Returns the least pause that a group needs. The controller grants twice as much. */
+uint64_t use_notice_group_pause_ms(const struct settings *settings);
 /* Returns what the controller adds to a pause, so that a busy stream needs few entries. */
 uint64_t use_notice_margin_ms(const struct settings *settings);
 
@@ -34,6 +36,12 @@ void use_notice_report_write(struct lane *l, const struct caller *caller,
 
 /* Call this for every stream of an authorized Fetch. It returns at once, with the wall time at
  * which the stream needs the next call if the client is still reading, or UINT64_MAX. */
-uint64_t use_notice_report_read(struct lane *l, const struct map_stream *s);
+uint64_t use_notice_report_read(struct lane *l, const struct caller *caller,
+                                const struct map_stream *s);
+
+/* Returns true if a group that has offsets in the stream needs a notice to keep it paused. */
+bool use_notice_group_is_due(const struct lane *l, const struct map_stream *s);
+/* Sends that notice in the node's name, because the group may have no members. */
+void use_notice_report_group(struct lane *l, const struct map_stream *s, const char *group);
 
 #endif

@@ -109,6 +109,7 @@ static void grow_resolved_topic(struct admin_item *item)
     m.name = (char *)t->name;
     m.stream_id = (ProtobufCBinaryData){sizeof item->topic.id, item->topic.id};
     m.kind = SLUICE__STREAM_RESHARD__KIND__PARTITIONS;
+    m.force = true;
     m.target = (uint32_t)t->count;
     if (!admin_item_authorize(item, FRAME_STREAM_RESHARD, &m.base)) {
         return;

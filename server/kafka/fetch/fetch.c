@@ -446,8 +446,8 @@ static void report_reads(struct kafka_fetch *f)
     struct fetch_connection *c = f->connection;
     for (const struct kafka_topic *t = f->topics; t < f->topics + f->n_topics; t++) {
         if (t->error == 0 && t->stream != NULL) {
-            c->notice_due_ms =
-                min_u64(c->notice_due_ms, use_notice_report_read(c->lane, t->stream));
+            uint64_t due_ms = use_notice_report_read(c->lane, f->call->caller, t->stream);
+            c->notice_due_ms = min_u64(c->notice_due_ms, due_ms);
         }
     }
 }

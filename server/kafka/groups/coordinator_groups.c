@@ -7,6 +7,7 @@
 #include "server/kafka/groups/lag.h"
 #include "server/kafka/groups/offsets.h"
 #include "server/kafka/groups/participant.h"
+#include "server/kafka/groups/paused_streams.h"
 #include "server/kafka/groups/recovery.h"
 #include "server/kafka/groups/requests.h"
 #include "server/kafka/groups/shares.h"
@@ -129,6 +130,7 @@ static void tick_groups(struct kafka_coordinator *loop)
 {
     struct kafka_group_coordinator *c = groups_of(loop);
     kafka_participant_check(&c->participant, c->table);
+    kafka_groups_renew_pauses(loop->shard->lane, c->table);
     if (c->lag == NULL) {
         c->lag = kafka_lag_start(&(struct kafka_lag_options){.lane = loop->shard->lane,
                                                              .table = c->table,

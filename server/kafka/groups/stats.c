@@ -3,6 +3,7 @@
 
 #include "server/kafka/groups/capacity.h"
 #include "server/kafka/groups/coordinator.h"
+#include "server/kafka/groups/paused_streams.h"
 #include "server/kafka/groups/summary.h"
 #include "server/shard/shard.h"
 
@@ -17,7 +18,26 @@ void kafka_escape_label(const char *name, char *out)
     *out = '\0';
 }
 
-static struct kafka_group_sample sample_group(const struct kafka_group *g)
+static uint64_t measure_retention_permille(const struct lane *l, const struct kafka_group_row *row)
+{
+    const struct map_stream *s = cluster_map_stream_by_id(l->map, row->stream_id);
+    return s != NULL ? 1000 * row->millis_behind / max_u64(map_stream_retention_ms(s), 1) : 0;
+}
+
+static void list_paused_streams(const struct lane *l, const struct kafka_group *g,
+                                struct kafka_group_sample *sample)
+{
+    const struct kafka_group_offset *cursor = NULL;
+    const struct map_stream *s;
+    while (sample->n_paused < KAFKA_SAMPLE_PAUSED_MAX &&
+           (s = kafka_group_next_paused(l, g, &cursor)) != NULL) {
+        if (s->on_demand && !map_scaling_limits(s->scaling).ignores_readers) {
+            snprintf(sample->paused[sample->n_paused++], sizeof *sample->paused, "%s", s->name);
+        }
+    }
+}
+
+static struct kafka_group_sample sample_group(const struct lane *l, const struct kafka_group *g)
 {
     struct kafka_group_sample sample = {.members = g->members.n,
                                         .live = kafka_group_is_live(g),
@@ -29,7 +49,10 @@ static struct kafka_group_sample sample_group(const struct kafka_group *g)
         sample.records_undecided += g->lags[i].records_undecided;
         sample.records_behind += g->lags[i].records_behind;
         sample.millis_behind = max_u64(sample.millis_behind, g->lags[i].millis_behind);
+        sample.retention_permille =
+            max_u64(sample.retention_permille, measure_retention_permille(l, &g->lags[i]));
     }
+    list_paused_streams(l, g, &sample);
     sample.lag_known =
         sample.records_behind > 0 || (g->n_lags > 0 && sample.unknown_partitions == 0);
     return sample;
@@ -43,7 +66,7 @@ static void add_samples(const struct lane *l, bool live, struct out_buffer *samp
         const struct kafka_groups *t = kafka_coordinator_table(s);
         for (size_t i = 0; t != NULL && i < t->groups.n && samples->len < limit; i++) {
             if (kafka_group_is_live(t->groups.at[i]) == live) {
-                const struct kafka_group_sample sample = sample_group(t->groups.at[i]);
+                const struct kafka_group_sample sample = sample_group(l, t->groups.at[i]);
                 out_bytes(samples, &sample, sizeof sample);
             }
         }

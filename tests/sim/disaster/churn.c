@@ -29,6 +29,7 @@ static void send_change(struct disaster *d, enum frame_kind kind, const Protobuf
 static void reshard(struct disaster *d, const struct map_stream *s, bool may_merge)
 {
     Sluice__StreamReshard m = SLUICE__STREAM_RESHARD__INIT;
+    m.force = true; /* the stream may be compacted */
     unsigned position = pick_below(d, s->n_open);
     m.name = (char *)s->name;
     m.shard = s->open[position]->shard;

@@ -95,6 +95,7 @@ static void split_done(const struct sluice_result *r, void *user)
 static void split_shard(struct txn_workload *w)
 {
     Sluice__StreamReshard m = SLUICE__STREAM_RESHARD__INIT;
+    m.force = true; /* the stream may be compacted */
     m.name = (char *)txn_streams[env_random_below(w->env, TXN_STREAMS)];
     m.kind = SLUICE__STREAM_RESHARD__KIND__SPLIT;
     m.shard = (uint32_t)env_random_below(w->env, TXN_STREAM_PARTITIONS + 1);

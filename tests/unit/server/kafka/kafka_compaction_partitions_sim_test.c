@@ -12,6 +12,7 @@ enum { LIVE = 20 }; /* keys of each partition */
 static void add_partitions(struct world *w, unsigned node, uint32_t count)
 {
     Sluice__StreamReshard m = SLUICE__STREAM_RESHARD__INIT;
+    m.force = true; /* the stream may be compacted */
     m.name = TEXT("s");
     m.kind = SLUICE__STREAM_RESHARD__KIND__PARTITIONS;
     m.target = count;

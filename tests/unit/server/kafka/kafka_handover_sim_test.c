@@ -203,6 +203,7 @@ STORY(m1_a_split_finishes_first_and_later_changes_are_refused)
     open_site(w, 1);
     put_records(w, 2);
     Sluice__StreamReshard split = SLUICE__STREAM_RESHARD__INIT;
+    split.force = true; /* the stream may be compacted */
     split.name = TEXT("s");
     client_send(dial(w, 0), FRAME_STREAM_RESHARD, &split, NULL, 0);
     run_ms(w, 20);

@@ -221,6 +221,7 @@ STORY(only_the_migration_writes_until_it_is_finished)
     const char *record = "{\"StreamName\":\"s\",\"PartitionKey\":\"k\",\"Data\":\"\"}";
     CHECK(strstr(call(w, 400, "PutRecord", record), "is being migrated") != NULL);
     Sluice__StreamReshard m = SLUICE__STREAM_RESHARD__INIT;
+    m.force = true; /* the stream may be compacted */
     m.name = TEXT("s");
     m.target = 2;
     for (m.kind = 0; m.kind <= SLUICE__STREAM_RESHARD__KIND__PARTITIONS; m.kind++) {
@@ -353,6 +354,7 @@ STORY(every_api_reads_across_gaps_and_new_partitions)
     }
 
     Sluice__StreamReshard grow = SLUICE__STREAM_RESHARD__INIT;
+    grow.force = true; /* the stream may be compacted */
     grow.name = TEXT("s");
     grow.kind = SLUICE__STREAM_RESHARD__KIND__PARTITIONS;
     grow.target = 2;

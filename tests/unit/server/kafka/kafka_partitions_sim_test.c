@@ -191,7 +191,7 @@ static struct test_batch without_keys(uint32_t count)
     return b;
 }
 
-STORY(scaling_pauses_for_an_hour_after_a_write)
+STORY(scaling_pauses_while_a_keyed_write_is_retained)
 {
     open_fast_topic(w);
     struct kafka_client *c = kafka_dial(w, (controller_leader(w) + 1) % 3);
@@ -208,7 +208,7 @@ STORY(scaling_pauses_for_an_hour_after_a_write)
     }
     run_ms(w, 100);
     node_down(w, controller_leader(w), SIM_CRASH_KILL);
-    run_ms(w, HOUR_MS - 200);
+    run_ms(w, 25 * HOUR_MS - 200);
     CHECK(current_stream(w)->n_open == 1 && current_stream(w)->n_reshards == 0);
     run_ms(w, 3 * HOUR_MS);
     CHECK(current_stream(w)->n_open == 4);
@@ -449,7 +449,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(kafka_and_native_readers_agree),
         cmocka_unit_test(a_write_continues_only_its_idle_partition),
-        cmocka_unit_test(scaling_pauses_for_an_hour_after_a_write),
+        cmocka_unit_test(scaling_pauses_while_a_keyed_write_is_retained),
         cmocka_unit_test(accepted_warm_throughput_arrives_during_a_pause),
         cmocka_unit_test(writes_without_keys_pause_only_merges),
         cmocka_unit_test(an_overloaded_partition_is_not_split),

@@ -339,6 +339,7 @@ STORY(a_split_topic_keeps_its_shards_and_offsets)
     set_passphrase(w, passphrase_key);
     write_keys(c, 0, 0, 10, 10);
     Sluice__StreamReshard split = SLUICE__STREAM_RESHARD__INIT;
+    split.force = true; /* the stream may be compacted */
     split.name = TEXT("s");
     CHECK(decode(ask(w, 0, FRAME_STREAM_RESHARD, &split)).code == 0);
     run_ms(w, 3000);

@@ -111,6 +111,7 @@ STORY(offsets_and_the_trim_horizon_survive_a_month_in_the_backup)
     struct kafka_client *c = kafka_dial(w, 0);
     CHECK(commit_error(KAFKA_CALL(c, 9, commit_request(outsider("g"), "s", 0, 7))) == 0);
     Sluice__StreamReshard split = SLUICE__STREAM_RESHARD__INIT;
+    split.force = true; /* the stream may be compacted */
     split.name = TEXT("s");
     CHECK(decode(ask(w, 0, FRAME_STREAM_RESHARD, &split)).code == 0);
     run_ms(w, 3000);

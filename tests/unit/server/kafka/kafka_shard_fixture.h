@@ -73,6 +73,7 @@ static inline void await_active_stream(struct world *w)
 static inline void begin_reshard(struct world *w, uint32_t shard, uint32_t adjacent)
 {
     Sluice__StreamReshard m = SLUICE__STREAM_RESHARD__INIT;
+    m.force = true; /* the stream may be compacted */
     m.name = (char *)"s";
     m.kind = adjacent == NO_SHARD ? SLUICE__STREAM_RESHARD__KIND__SPLIT
                                   : SLUICE__STREAM_RESHARD__KIND__MERGE;

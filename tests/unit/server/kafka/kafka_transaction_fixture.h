@@ -252,6 +252,7 @@ static inline unsigned txn_coordinator_node(struct world *w, const char *id)
 static inline void txn_split_first_shard(struct world *w)
 {
     Sluice__StreamReshard m = SLUICE__STREAM_RESHARD__INIT;
+    m.force = true; /* the stream may be compacted */
     m.name = TEXT("s");
     m.request_id = (ProtobufCBinaryData){16, (uint8_t[16]){'s'}};
     change_stream(w, FRAME_STREAM_RESHARD, &m);
