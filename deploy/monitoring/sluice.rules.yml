@@ -192,6 +192,13 @@ groups:
         annotations:
           summary: "A single partition key accounts for most of a shard's load, so splitting the shard would not help."
           description: "Spread that key's records over several keys. Run 'sluice stream explain' to identify the key."
+      - alert: SluicePausedStreamThrottled
+        expr: (sluice_kafka_group_pauses_scaling or on (job, account, stream) sluice_stream_held_back_shards) and on (job, account, stream) (sluice_stream_held_back_shards > 0 and sluice_stream_throttled_records_per_second > 0)
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "An on-demand stream is throttled, and does not grow because that would move keys. The label group names a Kafka consumer group that pauses it, if there is one."
+          description: "Run 'sluice stream explain' for the cause and the remedy. Delete groups that are no longer used."
       - alert: SluiceApplicationWithoutWorker
         expr: sluice_application_leases_free > 0
         for: 10m
@@ -214,14 +221,21 @@ groups:
           summary: "A running application's lag is unknown, usually because it has never saved a checkpoint."
           description: "Run 'sluice app describe' for the reason, and check the application's log."
       - alert: SluiceKafkaGroupLags
-        expr: sluice_kafka_group_lag_seconds > 3600 and sluice_kafka_group_members > 0
+        expr: sluice_kafka_group_lag_seconds > 3600 and on (job, account, group) max_over_time(sluice_kafka_group_members[1d]) > 0
         for: 10m
         labels: {severity: warning}
         annotations:
           summary: "A Kafka consumer group is falling behind. It will miss records that expire unread."
-          description: "Start more consumers, or add partitions."
+          description: "If it has no members, restart its consumers, which may hang. Otherwise start more, or add partitions."
+      - alert: SluiceKafkaGroupRecordsExpiring
+        expr: sluice_kafka_group_lag_retention_ratio > 0.75
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "Records will soon expire that a Kafka consumer group has not read."
+          description: "Start its consumers, or raise the stream's retention. If the group is no longer used, run 'sluice group delete'."
       - alert: SluiceKafkaGroupLagUnknown
-        expr: sluice_kafka_group_lag_unknown_partitions > 0 and sluice_kafka_group_members > 0
+        expr: sluice_kafka_group_lag_unknown_partitions > 0 and on (job, account, group) max_over_time(sluice_kafka_group_members[1d]) > 0
         for: 1h
         labels: {severity: warning}
         annotations:

@@ -71,9 +71,13 @@ void consumer_metrics_print_applications(struct strbuf *t, const struct node_met
       "unknown whether any records wait.") \
     X("kafka_group_lag_seconds", g->lag_known, "%.3f", (double)g->millis_behind / 1e3, \
       "Age of the oldest record that the Kafka consumer group has not committed yet.") \
+    X("kafka_group_lag_retention_ratio", g->lag_known, "%.3f", \
+      (double)g->retention_permille / 1e3, \
+      "Highest age of a record that the Kafka consumer group has not committed yet, relative to " \
+      "its stream's retention. At 1, records expire unread.") \
     X("kafka_group_lag_unknown_partitions", true, "%" PRIu64, g->unknown_partitions, \
       "Partitions of the Kafka consumer group's topics that have records but no committed " \
-      "offset, or that cannot be reached.") \
+      "offset, whose committed offset is beyond their end, or that cannot be reached.") \
     X("kafka_group_undecided_records", g->lag_known, "%" PRIu64, g->records_undecided, \
       "Records after the group's offsets that an open transaction holds back. They do not count " \
       "as lag.")
@@ -100,4 +104,16 @@ void consumer_metrics_print_groups(struct strbuf *t, const struct kafka_group_st
     }
     KAFKA_GROUP_METRICS(X)
 #undef X
+    print_head(t, "kafka_group_pauses_scaling",
+               "1 for each on-demand stream whose scaling the Kafka consumer group's offsets "
+               "pause, up to eight for a group.");
+    for (size_t i = 0; i < min_u64(s->n_samples, limit); i++) {
+        const struct kafka_group_sample *g = &s->samples[i];
+        for (size_t k = 0; k < g->n_paused; k++) {
+            strbuf_printf(t,
+                          "sluice_kafka_group_pauses_scaling{group=\"%s\",account=\"%s\","
+                          "stream=\"%s\"} 1\n",
+                          g->label, g->account, g->paused[k]);
+        }
+    }
 }

@@ -394,7 +394,7 @@ static void say_kinesis(struct strbuf *t, const struct kinesis_metrics *k)
       "their saved capacity.") \
     X(held_back, "stream_held_back_shards", "gauge", \
       "Open shards of an on-demand stream whose write load has lasted above the usual limits, " \
-      "and that are not split because Kafka clients use the stream.") \
+      "and that are not split because the stream is compacted or Kafka clients use it.") \
     X(hot_keys, "stream_hot_keys", "gauge", \
       "Partition keys that account for most of a hot shard's load, so that splitting it would " \
       "not help.")

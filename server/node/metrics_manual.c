@@ -119,6 +119,16 @@ static const struct metric_advice {
      "Spread that key's records over several keys. Run 'sluice stream explain' to identify the "
      "key.",
      "SluiceHotKey", "sluice_stream_hot_keys > 0", "30m", "warning"},
+    {"stream_held_back_shards", "above 0 for 10 minutes while the stream is throttled",
+     "An on-demand stream is throttled, and does not grow because that would move keys. The label "
+     "group names a Kafka consumer group that pauses it, if there is one.",
+     "Run 'sluice stream explain' for the cause and the remedy. Delete groups that are no longer "
+     "used.",
+     "SluicePausedStreamThrottled",
+     "(sluice_kafka_group_pauses_scaling or on (job, account, stream) "
+     "sluice_stream_held_back_shards) and on (job, account, stream) "
+     "(sluice_stream_held_back_shards > 0 and sluice_stream_throttled_records_per_second > 0)",
+     "10m", "warning"},
     {"application_leases_free", "above 0 for 10 minutes",
      "An application has no running consumer instance.", "Start one, or delete the application.",
      "SluiceApplicationWithoutWorker", "sluice_application_leases_free > 0", "10m", "warning"},
@@ -131,17 +141,29 @@ static const struct metric_advice {
      "Run 'sluice app describe' for the reason, and check the application's log.",
      "SluiceApplicationLagUnknown",
      "sluice_application_leases > 0 unless sluice_application_lag_seconds", "1h", "warning"},
-    {"kafka_group_lag_seconds", "above 1 hour while it has members",
+    {"kafka_group_lag_seconds", "above 1 hour, if it has had members in the last day",
      "A Kafka consumer group is falling behind. It will miss records that expire unread.",
-     "Start more consumers, or add partitions.", "SluiceKafkaGroupLags",
-     "sluice_kafka_group_lag_seconds > 3600 and sluice_kafka_group_members > 0", "10m", "warning"},
-    {"kafka_group_lag_unknown_partitions", "above 0 for 1 hour while it has members",
+     "If it has no members, restart its consumers, which may hang. Otherwise start more, or add "
+     "partitions.",
+     "SluiceKafkaGroupLags",
+     "sluice_kafka_group_lag_seconds > 3600 and on (job, account, group) "
+     "max_over_time(sluice_kafka_group_members[1d]) > 0",
+     "10m", "warning"},
+    {"kafka_group_lag_retention_ratio", "above 0.75 for 5 minutes",
+     "Records will soon expire that a Kafka consumer group has not read.",
+     "Start its consumers, or raise the stream's retention. If the group is no longer used, run "
+     "'sluice group delete'.",
+     "SluiceKafkaGroupRecordsExpiring", "sluice_kafka_group_lag_retention_ratio > 0.75", "5m",
+     "warning"},
+    {"kafka_group_lag_unknown_partitions",
+     "above 0 for 1 hour, if it has had members in the last day",
      "A running Kafka consumer group's lag is unknown, usually because it has never committed in a "
      "partition with records.",
      "Run 'sluice group lag' to find the partition, and check the log of its member.",
      "SluiceKafkaGroupLagUnknown",
-     "sluice_kafka_group_lag_unknown_partitions > 0 and sluice_kafka_group_members > 0", "1h",
-     "warning"},
+     "sluice_kafka_group_lag_unknown_partitions > 0 and on (job, account, group) "
+     "max_over_time(sluice_kafka_group_members[1d]) > 0",
+     "1h", "warning"},
     {"transaction_delay_seconds", "above 5 minutes",
      "An open Kafka transaction delays the readers of a stream.",
      "Check its producer, or run 'sluice transaction abort' with the id in the label transaction.",
@@ -352,7 +374,8 @@ static char *all_metrics_text(void)
                                             .has_lag = true};
     m->applications = &application;
     m->n_applications = m->applications_max = 1;
-    struct kafka_group_sample group = {.label = "g", .account = "000000000000", .lag_known = true};
+    struct kafka_group_sample group = {
+        .label = "g", .account = "000000000000", .lag_known = true, .n_paused = 1};
     m->kafka_groups = (struct kafka_group_stats){.samples = &group, .n_samples = 1};
     m->transactions.n_delays = 1;
     m->own_health.n_peers = 1;

@@ -381,3 +381,41 @@ tests:
                 committed in a partition with records.
               description: >-
                 Run 'sluice group lag' to find the partition, and check the log of its member.
+
+  # The consumer of "hung" leaves after five minutes, and its coordinator then moves. "retired" has
+  # had no member for days, and the records that wait for it are about to expire.
+  - interval: 1m
+    input_series:
+      - {series: 'sluice_kafka_group_members{group="hung",instance="1"}', values: '1x5 0x5 stale'}
+      - {series: 'sluice_kafka_group_members{group="hung",instance="2"}', values: '_x11 0x80'}
+      - {series: 'sluice_kafka_group_lag_seconds{group="hung",instance="2"}', values: '0+60x90'}
+      - {series: 'sluice_kafka_group_lag_retention_ratio{group="hung"}', values: '0.06x90'}
+      - {series: 'sluice_kafka_group_members{group="retired"}', values: '0x90'}
+      - {series: 'sluice_kafka_group_lag_seconds{group="retired"}', values: '500000x90'}
+      - {series: 'sluice_kafka_group_lag_retention_ratio{group="retired"}', values: '0.8x90'}
+    promql_expr_test:
+      - expr: count by (alertname, group) (ALERTS{alertstate="firing"})
+        eval_time: 80m
+        exp_samples:
+          - {labels: '{alertname="SluiceKafkaGroupLags",group="hung"}', value: 1}
+          - {labels: '{alertname="SluiceKafkaGroupRecordsExpiring",group="retired"}', value: 1}
+
+  # Groups pause "read" and "calm", which its raised limits serve. "table" is compacted.
+  - interval: 1m
+    input_series:
+      - {series: 'sluice_kafka_group_pauses_scaling{stream="read",group="a"}', values: '1x20'}
+      - {series: 'sluice_kafka_group_pauses_scaling{stream="read",group="b"}', values: '1x20'}
+      - {series: 'sluice_kafka_group_pauses_scaling{stream="calm",group="a"}', values: '1x20'}
+      - {series: 'sluice_stream_held_back_shards{stream="read"}', values: '4x20'}
+      - {series: 'sluice_stream_held_back_shards{stream="calm"}', values: '4x20'}
+      - {series: 'sluice_stream_held_back_shards{stream="table"}', values: '4x20'}
+      - {series: 'sluice_stream_throttled_records_per_second{stream="read"}', values: '9x20'}
+      - {series: 'sluice_stream_throttled_records_per_second{stream="calm"}', values: '0x20'}
+      - {series: 'sluice_stream_throttled_records_per_second{stream="table"}', values: '9x20'}
+    promql_expr_test:
+      - expr: count by (stream, group) (ALERTS{alertname="SluicePausedStreamThrottled"})
+        eval_time: 15m
+        exp_samples:
+          - {labels: '{stream="read",group="a"}', value: 1}
+          - {labels: '{stream="read",group="b"}', value: 1}
+          - {labels: '{stream="table"}', value: 1}
