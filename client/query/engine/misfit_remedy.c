@@ -183,7 +183,8 @@ static json_t *list_changed_columns(const Sluice__QueryInput *was, const Sluice_
     return list;
 }
 
-bool misfit_assess(struct engine *e, const Sluice__Query *wider, size_t input, json_t *report)
+enum misfit_effect misfit_assess(struct engine *e, const Sluice__Query *wider, size_t input,
+                                 json_t *report)
 {
     const Sluice__Query *q = e->options.query;
     struct engine_options options = e->options;
@@ -191,7 +192,7 @@ bool misfit_assess(struct engine *e, const Sluice__Query *wider, size_t input, j
     options.query = wider;
     struct engine *next = engine_open(&options, ignored);
     if (next == NULL) {
-        return false;
+        return MISFIT_INVALID;
     }
     bool adds = wider->inputs[input]->n_columns > q->inputs[input]->n_columns;
     /* An untyped plan would compare nested fields as JSON text. */
@@ -208,5 +209,5 @@ bool misfit_assess(struct engine *e, const Sluice__Query *wider, size_t input, j
         plan_edit_free(edit);
     }
     engine_close(next);
-    return is_usable;
+    return is_usable ? MISFIT_USABLE : adds ? MISFIT_NO_EFFECT : MISFIT_INVALID;
 }

@@ -37,7 +37,8 @@ struct misfit_search {
     size_t input;
     unsigned checks;
     bool gains_members;
-    bool has_failed; /* the current record */
+    bool has_failed;         /* the current record */
+    bool has_unnamed_member; /* no column can have the name of one of its new members */
     struct misfit_path path;
     enum value_fit fit;
     struct out_buffer name, text;
@@ -313,15 +314,32 @@ static void add_member(struct misfit_search *s, Sluice__Query **wider, struct te
         json_object_getn(ignored, name.p, name.n) == NULL &&
         json_object_getn(added, name.p, name.n) == NULL) {
         *wider = *wider != NULL ? *wider : message_clone(&s->engine->options.query->base);
-        bool is_added = misfit_add_column((*wider)->inputs[s->input], name, value);
-        json_object_setn_new_nocheck(is_added ? added : ignored, name.p, name.n, json_null());
+        s->has_unnamed_member |= !misfit_add_column((*wider)->inputs[s->input], name, value);
+        json_object_setn_new_nocheck(added, name.p, name.n, json_null());
     }
 }
 
+/* Returns true unless a new member with a plain name would reach no result. */
+static bool star_reaches_result(struct misfit_search *s)
+{
+    static const char name[] = "new_field";
+    Sluice__Query *wider = message_clone(&s->engine->options.query->base);
+    json_t *ignored = json_object();
+    misfit_add_column(wider->inputs[s->input], (struct text_span){name, strlen(name)},
+                      (struct text_span){"0", 1});
+    bool reaches = misfit_assess(s->engine, wider, s->input, ignored) != MISFIT_NO_EFFECT;
+    json_decref(ignored);
+    sluice__query__free_unpacked(wider, NULL);
+    return reaches;
+}
+
+/* A report without columns stops the query. */
 static json_t *report_members(struct misfit_search *s, const Sluice__Query *wider, json_t *added)
 {
     json_t *report = json_pack("{s:s, s:b}", "column", "*", "converts", false);
-    if (json_object_size(added) > 0 && misfit_assess(s->engine, wider, s->input, report)) {
+    enum misfit_effect effect =
+        s->has_unnamed_member ? MISFIT_INVALID : misfit_assess(s->engine, wider, s->input, report);
+    if (effect == MISFIT_USABLE || (effect == MISFIT_INVALID && star_reaches_result(s))) {
         return report;
     }
     json_object_update(s->finder->ignored_members, added);
@@ -335,6 +353,7 @@ static json_t *search_object(struct misfit_search *s, const char *p, const char 
     Sluice__Query *wider = NULL;
     json_t *report = NULL, *added = NULL;
     size_t next = 0;
+    s->has_unnamed_member = false;
     for (struct json_entries e = json_entries_begin(p, end);
          report == NULL && json_entries_next(&e);) {
         const char *start = e.p;

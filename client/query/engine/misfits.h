@@ -34,9 +34,14 @@ bool misfit_widen_column(Sluice__QueryColumn *c, const struct misfit_path *path)
 /* Appends a column for a member of a record. Returns false if no column can have its name. */
 bool misfit_add_column(Sluice__QueryInput *in, struct text_span name, struct text_span value);
 
+enum misfit_effect {
+    MISFIT_INVALID,
+    MISFIT_NO_EFFECT, /* the query only gains columns that reach no result */
+    MISFIT_USABLE
+};
 /* Plans `wider`, a copy of the engine's query with other columns in the input, and adds to `report`
- * what an update to it involves. Returns false, and adds nothing, if it is invalid, or if it only
- * gains columns that reach no result. */
-bool misfit_assess(struct engine *e, const Sluice__Query *wider, size_t input, json_t *report);
+ * what an update to it involves, if it is usable. */
+enum misfit_effect misfit_assess(struct engine *e, const Sluice__Query *wider, size_t input,
+                                 json_t *report);
 
 #endif

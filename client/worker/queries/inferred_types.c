@@ -267,8 +267,11 @@ static void handle_report(const struct checked_call *c, struct misfit_report *r,
         state->accepts_conversions = true;
         state->outcome = MISFIT_NONE;
     } else {
+        const char *unusable = strcmp(r->column, "*") == 0
+                                   ? "the result cannot gain a column of its name"
+                                   : "the SQL cannot compute with it";
         explain_stop(c, r,
-                     !has_columns  ? "the SQL cannot compute with it"
+                     !has_columns  ? unusable
                      : r->is_exact ? "a rebuild would lack expired records"
                                    : "a rebuild would change earlier results");
         err_set(err, "%s", state->reason);

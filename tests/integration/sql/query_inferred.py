@@ -113,6 +113,21 @@ def a_star_gains_fields():
     equal("reserved names", until_equal(SECONDS, lambda: select(names), expected), expected)
 
 
+def a_star_stops_at_a_field_without_a_column():
+    """Only a star that reaches the result loses the field."""
+    for i, name in enumerate(["", 'a"b', "x" * 101]):
+        create_stream(f"h{i}")
+        put(f"h{i}", [{"id": 1, name: 7}])
+        create_view(f"star{i}", f"SELECT * FROM latest(h{i})")
+    create_view("counted", "SELECT count(*) AS n FROM (SELECT * FROM h0)")
+    check_view("counted", "SELECT 1 AS n")
+    for i in range(3):
+        follow_advice(f"star{i}", "new field at offset 0", "cannot gain a column")
+    for i in range(3):
+        ids = until_equal(SECONDS, lambda i=i: select(f"SELECT id FROM star{i}"), [{"id": 1}])
+        equal("the view continues without the field", ids, [{"id": 1}])
+
+
 def queries_without_state_and_windows():
     create_stream("c")
     create_stream("c_out")
@@ -225,6 +240,7 @@ with worker(), worker():
         [
             types_widen,
             a_star_gains_fields,
+            a_star_stops_at_a_field_without_a_column,
             queries_without_state_and_windows,
             a_computed_number_stops,
             new_sql_may_need_the_first_type,
