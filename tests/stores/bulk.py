@@ -5,7 +5,8 @@ Documents with "busy" get 429 until the third attempt, and those with "bad" get 
 the version if the request has a password.
 
 A document with "item" gets that as its result, and one with "response" makes the whole response
-"cut" or "short". The index "orders" is not created automatically.
+"cut" or "short". The index "orders" is not created automatically. _mget gets 403 for a document
+with "private".
 """
 
 import base64
@@ -18,6 +19,7 @@ documents: dict[str, dict[str, object]] = {}
 seen: dict[str, int] = {}
 settings: dict[str, dict[str, str]] = {}
 data_streams: set[str] = set()
+BACKING = ".ds-"  # _mget needs the name of a backing index
 ACKNOWLEDGED = {"acknowledged": True}
 
 
@@ -102,14 +104,18 @@ class Store(mock_http.Handler):
                 }
             }
         if kind == "create" and key in index:
-            return {
-                kind: {
-                    "status": 409,
-                    "error": {"type": "version_conflict_engine_exception", "reason": "exists"},
-                }
-            }
+            conflict = {"type": "version_conflict_engine_exception", "reason": "exists"}
+            return {kind: {"status": 409, "error": conflict | {"index": BACKING + names["_index"]}}}
         index[key] = document
         return {kind: {"status": 201}}
+
+    def get_documents(self, wanted: list[dict[str, str]]) -> None:
+        indexes = {BACKING + name: index for name, index in documents.items()}
+        found = [indexes[w["_index"]][w["_id"]] for w in wanted]
+        if any("private" in str(document) for document in found):
+            self.answer(403, failure(403, "security_exception", "no permissions"))
+        else:
+            self.answer(200, {"docs": [{"found": True, "_source": d} for d in found]})
 
     def do_POST(self) -> None:
         body = self.body
@@ -125,6 +131,8 @@ class Store(mock_http.Handler):
                     "status": 401,
                 },
             )
+        elif self.path == "/_mget":
+            self.get_documents(json.loads(body)["docs"])
         elif len(body) > 100_000:
             self.answer(413, "too large")
         elif not body.endswith(b"\n"):

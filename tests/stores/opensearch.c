@@ -341,11 +341,19 @@ static void test_data_streams(void **state)
     administer("PUT", "/_index_template/logs.stream",
                "{\"index_patterns\": [\"logs.stream\"], \"data_stream\": {}}");
     void *sink = open_plain("logs.stream", "id");
-    struct test_batch *m = TEST_BATCH("{'@timestamp':1,'id':'a'}", "{'@timestamp':2}",
-                                      "{'@timestamp':3,'id':'a'}", "{'@timestamp':4,'id':'b'}");
-    assert_string_equal(test_batch_outcomes(m, &sink_opensearch, sink), "WWDW");
-    assert_non_null(strstr(m->b.warning, "duplicates of existing keys: 1 of 4 records"));
+    struct test_batch *m =
+        TEST_BATCH("{'@timestamp':1,'id':'a'}", "{'@timestamp':2}", "{'@timestamp':3,'id':'a'}",
+                   "{'@timestamp':4,'id':'b'}", "{'id':'a', '@timestamp':1}");
+    assert_string_equal(test_batch_outcomes(m, &sink_opensearch, sink), "WWRWD");
+    assert_non_null(strstr(m->v[2].message, "a different document with the same id"));
+    assert_non_null(strstr(m->b.warning, "duplicates of existing keys: 1 of 5 records"));
     assert_int_equal(count_documents("logs.stream"), 3);
+    if (getenv("STORE_BULK") != NULL) {
+        test_batch_close(m);
+        m = TEST_BATCH("{'id':'private'}", "{'id':'private'}");
+        assert_string_equal(test_batch_outcomes(m, &sink_opensearch, sink), "WL");
+        assert_non_null(strstr(m->v[1].message, "permission to read"));
+    }
     test_batch_close(m);
     sink_opensearch.close(sink);
 }

@@ -30,6 +30,7 @@ static struct bulk_item read_error(int status, json_t *error)
                               .result = "",
                               .type = string_member(error, "type"),
                               .reason = plain != NULL ? plain : string_member(error, "reason"),
+                              .index = string_member(error, "index"),
                               .cause =
                                   string_member(json_object_get(error, "caused_by"), "reason")};
 }

@@ -9,7 +9,7 @@
 /* The fields that the parsers read, for the request's filter_path. */
 #define BULK_RESPONSE_FIELDS \
     "items.*.status,items.*.result,items.*.error.type,items.*.error.reason," \
-    "items.*.error.caused_by.reason,items.*.failure_store,error"
+    "items.*.error.caused_by.reason,items.*.error.index,items.*.failure_store,error"
 
 struct bulk_item {
     int status;         /* HTTP status of this document */
@@ -17,6 +17,7 @@ struct bulk_item {
     const char *type;   /* error type, such as "mapper_parsing_exception"; "": none */
     const char *reason; /* error message; "": none */
     const char *cause;  /* message of the underlying error (`caused_by`); "": none */
+    const char *index;  /* in which the error occurred, such as a backing index; "": none */
 };
 
 /* Parses a _bulk response and calls `each` for documents 0 to n-1. The item's strings are valid

@@ -6,6 +6,7 @@
 #include <string.h>
 #include <time.h>
 
+#include "client/worker/delivery/http/bulk_conflicts.h"
 #include "client/worker/delivery/http/bulk_response.h"
 #include "client/worker/delivery/records/document.h"
 #include "client/worker/delivery/sink_outcome.h"
@@ -40,6 +41,7 @@ struct bulk_cursor {
 struct bulk_action {
     size_t record, number, count; /* `number` starts at 1 */
     bool has_user_id, creates, deletes, updates;
+    struct json_slice document;
 };
 
 struct bulk_writer {
@@ -52,6 +54,7 @@ struct bulk_writer {
     json_t *data_streams;  /* set of the index names that turned out to be data streams */
     json_t *last_replaced; /* by key, the last record that is not partial; NULL until needed */
     bool resend;           /* the current request revealed one of those */
+    struct bulk_conflicts conflicts;      /* of the current request */
     const char *stop_code, *stop_message; /* why no further request is sent; NULL: continue */
     unsigned failed_requests; /* consecutive requests without a result for each document */
     /* the record whose documents are getting their results */
@@ -296,6 +299,7 @@ static void add_action(struct bulk_writer *w, struct json_slice document)
                                   w->at.number,
                                   w->at.count,
                                   .has_user_id = w->id.len > 0,
+                                  .document = document,
                                   .deletes = r->len == 0,
                                   .updates = w->target->key_as_id && is_partial(r),
                                   .creates = w->id.len == 0 ||
@@ -349,15 +353,35 @@ static const char *format_item_error(struct sink_batch *b, const struct bulk_ite
                                item->cause);
 }
 
-static void detect_data_stream(void *user, size_t i, const struct bulk_item *item)
+/* Notes the data streams that a result reveals, and the conflicts that need a comparison. */
+static void examine_item(void *user, size_t i, const struct bulk_item *item)
 {
     struct bulk_writer *w = user;
     const struct bulk_action *a = &w->actions[i];
-    if (!a->creates && bulk_item_classify(item) == BULK_NEEDS_CREATE) {
-        char index[INDEX_SIZE];
+    enum bulk_result result = bulk_item_classify(item);
+    char index[INDEX_SIZE];
+    if (!a->creates && result == BULK_NEEDS_CREATE) {
         format_index_name(w->target, &w->b->v[a->record], index);
         json_object_set_new_nocheck(w->data_streams, index, json_true());
         w->resend = true;
+    } else if (a->creates && a->has_user_id && result == BULK_CONFLICT) {
+        read_user_id(w, &w->b->v[a->record], a->document);
+        bulk_conflicts_add(&w->conflicts, item->index, &w->id);
+    }
+}
+
+static void set_conflict_result(struct bulk_writer *w, const struct bulk_action *a)
+{
+    enum bulk_comparison comparison = bulk_conflicts_compare(&w->conflicts, a->document);
+    if (comparison == BULK_EQUAL) {
+        set_result(w, a, SINK_DUPLICATE, "Duplicate", "the data stream has a document with the id");
+    } else if (comparison == BULK_DIFFERENT) {
+        set_result(w, a, SINK_REFUSED, "DuplicateId",
+                   "the data stream has a different document with the same id, and cannot replace "
+                   "it; to keep both, remove the delivery's --id");
+    } else {
+        set_result(w, a, SINK_RETRY, "DuplicateId",
+                   sink_format_message(w->b, "%s", w->conflicts.error));
     }
 }
 
@@ -392,7 +416,7 @@ static void on_item_result(void *user, size_t i, const struct bulk_item *item)
     } else if (missing) {
         set_result(w, a, SINK_REFUSED, "UnavailableValue", DECODING_UNAVAILABLE_PROBLEM);
     } else if (exists) {
-        set_result(w, a, SINK_DUPLICATE, "Duplicate", "the data stream has a document with the id");
+        set_conflict_result(w, a);
     } else if (result == BULK_DROPPED) {
         set_result(w, a, SINK_DROPPED, "Dropped", "an ingest pipeline dropped the document");
     } else {
@@ -472,7 +496,10 @@ static enum bulk_send_result send_request(struct bulk_writer *w)
     enum bulk_send_result result = BULK_SENT;
     w->resend = false;
     if (ok && w->target->id_path[0] != '\0') {
-        bulk_response_parse(a.body, a.body_len, w->n_actions, detect_data_stream, w);
+        bulk_response_parse(a.body, a.body_len, w->n_actions, examine_item, w);
+    }
+    if (!w->resend) {
+        bulk_conflicts_fetch(&w->conflicts, w->target->remote, w->b->cancel);
     }
     if (w->resend) {
         result = BULK_SEND_AGAIN;
@@ -483,6 +510,7 @@ static enum bulk_send_result send_request(struct bulk_writer *w)
         w->failed_requests = 0;
     }
     w->b->retry_after_ms = w->stop_code != NULL ? a.retry_after_ms : 0;
+    bulk_conflicts_clear(&w->conflicts);
     remote_response_free(&a);
     return result;
 }

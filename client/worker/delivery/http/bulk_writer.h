@@ -2,8 +2,9 @@
  *
  * A document is created with the id "STREAM:SEQUENCE NUMBER", so a retried record conflicts with
  * its own document, which counts as success. With an id path, a field is the id and the last
- * document with an id wins. A data stream only appends, so there the first one stays. With the
- * partition key as the id, the last record wins too, and an empty one deletes the document.
+ * document with an id wins. A data stream only appends, so there the first one stays, and a later
+ * one that differs is refused (bulk_conflicts.h). With the partition key as the id, the last record
+ * wins too, and an empty one deletes the document.
  * A change event that lacks unchanged values updates its document instead of replacing it.
  *
  * The server has no transactions. If only some of a record's documents fail, the record fails as a
