@@ -80,3 +80,26 @@ bool compaction_removals_fetch(const struct removals_client *c,
     return ok || err_fail(err, "cannot determine what compaction has removed from '%.64s': %.200s",
                           s->name, reason);
 }
+
+bool compaction_removals_find_record(const struct removals_client *c, const char *stream,
+                                     uint32_t shard, uint64_t from_ms, uint64_t until_ms,
+                                     bool *found, char err[ERR_MAX])
+{
+    const struct sluice_call_options o = {.stream = stream, .shard = shard};
+    uint64_t offsets[2] = {0};
+    for (size_t i = 0; from_ms < until_ms && i < ARRAY_LEN(offsets); i++) {
+        Sluice__Position m = SLUICE__POSITION__INIT;
+        m.kind = SLUICE__POSITION__KIND__AT_TIME;
+        m.time_ms = i == 0 ? from_ms : until_ms;
+        m.shard = shard;
+        ProtobufCMessage *reply;
+        char reason[ERR_MAX];
+        if (c->send(c->user, FRAME_POSITION, &m.base, &o, &reply, reason) != 0) {
+            return err_fail(err, "stream '%.128s', shard %u: %.250s", stream, shard, reason);
+        }
+        offsets[i] = ((const Sluice__PositionReply *)reply)->offset;
+        protobuf_c_message_free_unpacked(reply, NULL);
+    }
+    *found |= offsets[0] < offsets[1];
+    return true;
+}

@@ -27,6 +27,12 @@ bool compaction_removals_fetch(const struct removals_client *c,
                                const Sluice__StreamReply *description, uint32_t shard,
                                struct compaction_removals *out, char err[ERR_MAX]);
 
+/* Sets *found if the shard has a record that arrived from `from_ms` on and before `until_ms`, and
+ * leaves it otherwise. On failure, fills `err`. */
+bool compaction_removals_find_record(const struct removals_client *c, const char *stream,
+                                     uint32_t shard, uint64_t from_ms, uint64_t until_ms,
+                                     bool *found, char err[ERR_MAX]);
+
 /* What a lookup in latest() lacks, and the way out. Both take the stream's name. */
 #define REMOVED_VERSIONS_CAUSE \
     "compaction has removed versions of '%.64s' that older records may be joined with"

@@ -10,7 +10,6 @@
 #include "client/cli/undo.h"
 #include "client/common/program_path.h"
 #include "proto/jobs/defaults.h"
-#include "proto/jobs/query_failures.h"
 #include "proto/message.h"
 #include "proto/utf8.h"
 
@@ -136,32 +135,12 @@ static bool confirm_loss(struct cli *c, const Sluice__JobInfo *stored, const jso
     return cli_flag(c, "dry-run") || !cli_may_ask(c) || cli_confirm(c, "Continue?");
 }
 
-/* Returns the cluster's feature level, or 0 if the query's first source cannot be described. */
-static unsigned fetch_feature_level(struct cli *c, const Sluice__Query *q)
-{
-    Sluice__StreamDescribe m = SLUICE__STREAM_DESCRIBE__INIT;
-    Sluice__StreamReply *r;
-    m.name = q->n_inputs > 0 ? q->inputs[0]->stream : m.name;
-    m.omit_closed = true;
-    if (cli_ask(c, FRAME_STREAM_DESCRIBE, &m.base, NULL, &r, NULL, 0) != 0) {
-        return 0;
-    }
-    unsigned level = r->feature_level;
-    cli_free(r);
-    return level;
-}
-
-static bool keeps_failed_rows(struct cli *c, const Sluice__Query *q)
-{
-    return q->dead_letter[0] != '\0' || q->errors[0] != '\0' ||
-           query_has_automatic_letters(q, fetch_feature_level(c, q));
-}
-
 /* Warns if the rows in flight of a stuck query can fail without a copy. Returns false if the user
  * declines. */
-static bool confirm_repair(struct cli *c, const Sluice__JobInfo *stored, const Sluice__Query *next)
+static bool confirm_repair(struct cli *c, const Sluice__JobInfo *stored, const Sluice__Query *next,
+                           const json_t *preview)
 {
-    if (keeps_failed_rows(c, next) ||
+    if (json_is_true(json_object_get(preview, "keeps_failures")) ||
         (strcmp(stored->query->text, next->text) == 0 && !cli_flag(c, "table"))) {
         return true;
     }
@@ -206,7 +185,7 @@ static int finish_update(struct cli *c, const Sluice__JobInfo *stored, const Slu
     if (!c->json || (!dry_run && json_is_true(json_object_get(preview, "loses_state")))) {
         print_preview(preview, dry_run ? stdout : stderr);
     }
-    if (!confirm_loss(c, stored, preview) || !confirm_repair(c, stored, next->query)) {
+    if (!confirm_loss(c, stored, preview) || !confirm_repair(c, stored, next->query, preview)) {
         return cli_error("canceled: nothing was changed");
     }
     if (!dry_run) {

@@ -15,6 +15,7 @@
 #include "client/query/shell/edit_columns.h"
 #include "client/query/shell/edit_forms.h"
 #include "proto/feature_levels.h"
+#include "proto/jobs/query_failures.h"
 #include "proto/job.h"
 #include "proto/jobs/defaults.h"
 #include "proto/message.h"
@@ -642,6 +643,9 @@ struct plan *edit_preview_plan(struct duckdb *d, Sluice__Query *q, struct edit_r
     } else if (c.plan != NULL) {
         r->restored = choose_snapshot(&x, &c);
         r->preview = describe_edit(&x, &c);
+        json_object_set_new(r->preview, "keeps_failures",
+                            json_boolean(q->dead_letter[0] != '\0' || q->errors[0] != '\0' ||
+                                         query_has_automatic_letters(q, r->feature_level)));
         plan = c.plan;
         c.plan = NULL;
     }

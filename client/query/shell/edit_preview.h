@@ -17,6 +17,7 @@
  *   memory_grows        with it: true if that worker's query-memory is the only limit.
  *                edit_memory_check() adds `exceeds_memory`.
  *   loses_state  true if state is discarded that cannot be computed again
+ *   keeps_failures      true if rows that fail are written to a stream
  *   summary      {label, text}: the same as lines for people */
 #ifndef SLUICE_QUERY_EDIT_PREVIEW_H
 #define SLUICE_QUERY_EDIT_PREVIEW_H

@@ -15,39 +15,6 @@ static int send_request(void *handle, enum frame_kind kind, const ProtobufCMessa
     return code;
 }
 
-static bool find_offset(struct sluice *handle, const struct stream_table *t, uint32_t shard,
-                        uint64_t time_ms, uint64_t *offset, char err[ERR_MAX])
-{
-    Sluice__Position m = SLUICE__POSITION__INIT;
-    m.kind = SLUICE__POSITION__KIND__AT_TIME;
-    m.time_ms = time_ms;
-    m.shard = shard;
-    const struct sluice_call_options o = {.stream = t->name, .shard = shard};
-    ProtobufCMessage *reply;
-    char reason[ERR_MAX];
-    if (send_request(handle, FRAME_POSITION, &m.base, &o, &reply, reason) != 0) {
-        return err_fail(err, "stream %s, shard %u: %.300s", t->name, shard, reason);
-    }
-    *offset = ((const Sluice__PositionReply *)reply)->offset;
-    protobuf_c_message_free_unpacked(reply, NULL);
-    return true;
-}
-
-/* Sets *found if the statement reads a record of the table that arrived before this time. */
-static bool find_older_record(struct sluice *handle, const struct stream_table *t, uint64_t time_ms,
-                              bool *found, char err[ERR_MAX])
-{
-    for (size_t i = 0; i < t->n_shards && t->range.from_ms < time_ms && !*found; i++) {
-        uint64_t first = 0, end = 0;
-        if (!find_offset(handle, t, t->shards[i].shard, t->range.from_ms, &first, err) ||
-            !find_offset(handle, t, t->shards[i].shard, time_ms, &end, err)) {
-            return false;
-        }
-        *found = first < end;
-    }
-    return true;
-}
-
 static bool is_event_stream(const struct stream_table *t)
 {
     return t->used && !t->reads_latest && !t->is_table;
@@ -71,8 +38,12 @@ static bool check_table(struct streams *s, struct sluice *handle, const struct s
     }
     for (size_t i = 0; i < s->n_tables && ok; i++) {
         /* Without such a stream, the records that look up are those of a changelog. */
-        if (has_events ? is_event_stream(s->tables[i]) : s->tables[i]->used) {
-            ok = find_older_record(handle, s->tables[i], removals.replaced_ms, &found, err);
+        const struct stream_table *other = s->tables[i];
+        bool looks_up = has_events ? is_event_stream(other) : other->used;
+        for (size_t k = 0; looks_up && ok && !found && k < other->n_shards; k++) {
+            ok = compaction_removals_find_record(&client, other->name, other->shards[k].shard,
+                                                 other->range.from_ms, removals.replaced_ms, &found,
+                                                 err);
         }
     }
     char time[CALENDAR_TEXT_MAX];

@@ -62,52 +62,31 @@ static bool fetch_removals(const struct source_watch *w, uint32_t shard,
     return ok;
 }
 
-/* Finds the position that `m` describes in a shard. *out has only the reply's numbers. */
-static bool fetch_position(const struct source_watch *w, uint32_t shard, Sluice__Position m,
-                           Sluice__PositionReply *out, char err[ERR_MAX])
-{
-    const struct sluice_call_options o = {.stream = w->o.stream, .shard = shard};
-    m.shard = shard;
-    Sluice__PositionReply *r = request_source(w, FRAME_POSITION, &m.base, &o, err);
-    if (r == NULL) {
-        return false;
-    }
-    *out = (Sluice__PositionReply){.offset = r->offset, .first_offset = r->first_offset};
-    sluice__position_reply__free_unpacked(r, NULL);
-    return true;
-}
-
-static Sluice__Position make_position(Sluice__Position__Kind kind, uint64_t value)
-{
-    Sluice__Position m = SLUICE__POSITION__INIT;
-    m.kind = kind;
-    *(kind == SLUICE__POSITION__KIND__AT_TIME ? &m.time_ms : &m.offset) = value;
-    return m;
-}
-
 /* Gets the offset before which a shard is trimmed or compacted. */
 static bool fetch_log_start(const struct source_watch *w, uint32_t shard, uint64_t *offset,
                             char err[ERR_MAX])
 {
-    Sluice__PositionReply r;
-    bool ok = fetch_position(w, shard, make_position(SLUICE__POSITION__KIND__LATEST, 0), &r, err);
-    *offset = ok ? r.first_offset : 0;
+    const struct sluice_call_options o = {.stream = w->o.stream, .shard = shard};
+    Sluice__Position m = SLUICE__POSITION__INIT;
+    m.kind = SLUICE__POSITION__KIND__LATEST;
+    m.shard = shard;
+    Sluice__PositionReply *r = request_source(w, FRAME_POSITION, &m.base, &o, err);
+    bool ok = r != NULL;
+    *offset = ok ? r->first_offset : 0;
+    protobuf_c_message_free_unpacked((ProtobufCMessage *)r, NULL);
     return ok;
 }
 
 bool source_watch_has_records(const struct source_watch *w, uint64_t from_ms, uint64_t until_ms,
                               bool *found, char err[ERR_MAX])
 {
-    const Sluice__Position from = make_position(SLUICE__POSITION__KIND__AT_TIME, from_ms);
-    const Sluice__Position until = make_position(SLUICE__POSITION__KIND__AT_TIME, until_ms);
+    const struct removals_client client = {send_for_job, w->o.job};
     Sluice__StreamReply *r = describe_source(w, err);
     bool ok = r != NULL;
     *found = false;
-    for (size_t i = 0; ok && !*found && from_ms < until_ms && i < r->stream->n_shards; i++) {
-        Sluice__PositionReply first, end;
-        ok = fetch_position(w, r->stream->shards[i]->shard, from, &first, err) &&
-             fetch_position(w, r->stream->shards[i]->shard, until, &end, err);
-        *found = ok && first.offset < end.offset;
+    for (size_t i = 0; ok && !*found && i < r->stream->n_shards; i++) {
+        ok = compaction_removals_find_record(&client, w->o.stream, r->stream->shards[i]->shard,
+                                             from_ms, until_ms, found, err);
     }
     protobuf_c_message_free_unpacked((ProtobufCMessage *)r, NULL);
     return ok;
