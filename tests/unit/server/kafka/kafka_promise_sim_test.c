@@ -1,5 +1,6 @@
 /* Promises, commit times and the complete steps of a view's table (server/shard/README.md), with
  * open transactions, new leaders, skewed clocks, and workers that repeat steps. */
+#include "tests/unit/server/kafka/kafka_compaction_fixture.h"
 #include "tests/unit/server/kafka/kafka_transaction_fixture.h"
 
 #include "proto/batch_extras.h"
@@ -189,6 +190,32 @@ STORY(all_shards_share_a_commit_time_that_follows_their_promises)
     }
     write_transfer(&t);
     CHECK(txn_end(&t, false) == 0 && read_commits(w, 0, 3)->n_commits == 0);
+}
+
+static void commit_in_later_step(struct test_transactor *t)
+{
+    CHECK(txn_write(t, 0, numbered(0, 1)) == 0);
+    run_ms(t->c->w, 2 * STEP);
+    CHECK(txn_end(t, true) == 0);
+    run_ms(t->c->w, 2 * STEP);
+}
+
+/* A worker of the previous release would misorder the rows of latest(). */
+STORY(commit_times_are_reported_only_after_the_upgrade)
+{
+    highest_level = FEATURE_LEVEL_JOB_DEFAULTS - 1;
+    w->tune = kafka_at_level;
+    struct test_transactor t = txn_open(open_topic(w, 3), "id", true);
+    commit_in_later_step(&t);
+    CHECK(shard_on(w, leader(w))->commits.n == 1 && read_commits(w, 0, 0)->n_commits == 0);
+    struct kafka_client *c = upgrade_nodes(w);
+    for (unsigned i = 0; w->nodes[0].node->map->level < FEATURE_LEVEL_JOB_DEFAULTS; i++) {
+        CHECK(i < 200);
+        run_ms(w, 1000);
+    }
+    t = txn_open(c, "id", true);
+    commit_in_later_step(&t);
+    CHECK(get_commit_ms(w, 0, 1) != 0);
 }
 
 STORY(a_new_coordinator_repeats_the_commit_time)
@@ -482,6 +509,7 @@ int main(void)
         cmocka_unit_test(a_wrong_time_is_granted_only_after_the_present),
         cmocka_unit_test(only_the_leader_promises_and_a_closed_shard_never_waits),
         cmocka_unit_test(all_shards_share_a_commit_time_that_follows_their_promises),
+        cmocka_unit_test(commit_times_are_reported_only_after_the_upgrade),
         cmocka_unit_test(a_new_coordinator_repeats_the_commit_time),
         cmocka_unit_test(steps_are_not_whole_before_forgotten_commits_or_among_missing_records),
         cmocka_unit_test(a_worker_that_repeats_steps_ends_none_in_the_wrong_place),
