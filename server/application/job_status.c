@@ -10,6 +10,7 @@
 #include "proto/internal_stream.h"
 #include "proto/job.h"
 #include "proto/jobs/descriptor.h"
+#include "proto/jobs/resync_advice.h"
 #include "server/application/application.h"
 #include "server/application/job_gather.h"
 #include "server/application/view_failures.h"
@@ -57,20 +58,22 @@ int job_status_validate(const struct lane *l, const Sluice__JobStatusQuery *quer
 }
 
 /* Sets the notice of a query whose results a recovery may have made wrong, and then returns true.
- * It keeps running, because the surviving copy often lacks nothing. */
+ * It stops (lease_sources.h) only at the feature level at which the loss can be acknowledged. */
 static bool set_loss_notice(Sluice__JobStatus *status, const struct job_definition *d)
 {
-    enum query_loss loss = d->permitted ? map_query_find_loss(d->map, d->job) : QUERY_LOSS_NONE;
+    const Sluice__JobInfo *job = d->job;
+    enum query_loss loss = d->permitted && d->map->level < FEATURE_LEVEL_JOB_DEFAULTS
+                               ? map_query_find_loss(d->map, job, &(struct query_recoveries){0})
+                               : QUERY_LOSS_NONE;
     if (loss == QUERY_LOSS_NONE) {
         return false;
     }
     char notice[JOB_STATUS_REASON_MAX];
-    snprintf(notice, sizeof notice,
-             "%s when nodes were lost. To compute all results again from the records that its "
-             "sources still have, run 'sluice query resync %s%s'",
-             loss == QUERY_LOSS_STATE ? "its results may be wrong, because its state was recovered"
-                                      : "results may be missing, because a target was recovered",
-             d->job->name, map_job_has_expiring_source(d->map, d->job) ? " --force" : "");
+    snprintf(
+        notice, sizeof notice,
+        "%s. To compute all results again from the records that its sources still have, run '%s'",
+        map_query_describe_loss(loss),
+        job_format_resync(job->kind, job->name, map_job_has_expiring_source(d->map, job)).text);
     status->notice = xstrdup(notice);
     return true;
 }

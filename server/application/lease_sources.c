@@ -12,6 +12,7 @@
 #include "proto/message.h"
 #include "proto/util/array.h"
 #include "proto/util/str.h"
+#include "server/application/leases_impl.h"
 #include "server/control/jobs/job_lookup.h"
 #include "server/state/map/map_compaction.h"
 #include "server/state/map/map_partitions.h"
@@ -72,6 +73,8 @@ void lease_sources_free(struct leases *t)
 bool lease_sources_load(struct leases *t, const Sluice__ApplicationItem *m)
 {
     t->sources.are_stored = m->has_sources;
+    t->sources.recoveries =
+        (struct query_recoveries){m->state_recovered_ms, m->target_recovered_ms};
     for (size_t i = 0; i < m->n_sources; i++) {
         if (m->sources[i]->id.len != SOURCE_ID_BYTES || m->sources[i]->loss > LOSS(RECREATED)) {
             return false;
@@ -86,14 +89,16 @@ void lease_sources_store(const struct leases *t, Sluice__ApplicationItem *m)
     m->has_sources = t->sources.are_stored;
     m->sources = t->sources.v;
     m->n_sources = m->has_sources ? t->sources.n : 0;
+    m->state_recovered_ms = t->sources.recoveries.state_ms;
+    m->target_recovered_ms = t->sources.recoveries.target_ms;
 }
 
 /* ---- the job ---- */
 
+/* `job` is that of struct lease_sources. */
 static bool job_keeps_results(const Sluice__JobInfo *job)
 {
-    return job->query != NULL ? job->query->partitions > 0 || job->table != NULL
-                              : job->delivery != NULL && delivery_keeps_table(job);
+    return job != NULL && (job->query == NULL || job->query->partitions > 0 || job->table != NULL);
 }
 
 void lease_sources_set_job(struct leases *t, const struct cluster_map *map,
@@ -109,7 +114,8 @@ void lease_sources_set_job(struct leases *t, const struct cluster_map *map,
     job_free(t->sources.job);
     t->sources.job = job_read(map, o);
     t->sources.job_index = o->index;
-    if (t->sources.job != NULL && !job_keeps_results(t->sources.job)) {
+    if (t->sources.job != NULL && t->sources.job->query == NULL &&
+        !delivery_keeps_table(t->sources.job)) {
         job_free(t->sources.job);
         t->sources.job = NULL;
     }
@@ -184,6 +190,18 @@ static source_loss find_shard_loss(const struct leases *t, const struct applicat
     return has_passed || would_read_again(t, l) ? cut : LOSS(NONE);
 }
 
+/* A restore of the cluster sets a mirror's stream and checkpoints back, but not its destination.
+ * Nothing in the backup shows what the mirror wrote later, or to which newer shards. */
+static bool may_be_ahead_of_cluster(const struct leases *t, const struct map_stream *s)
+{
+    const Sluice__JobInfo *job = t->sources.job;
+    bool was_restored = false;
+    for (const struct map_shard *m = s->shards; m < s->shards + s->n_shards; m++) {
+        was_restored |= m->origin.with_cluster && m->ended_ms > job->created_ms;
+    }
+    return was_restored && job->delivery != NULL && t->run <= leases_get_restore_counter(t);
+}
+
 /* ---- checks ---- */
 
 /* Stores a loss that the map and the checkpoints may not show forever. */
@@ -209,8 +227,11 @@ static source_loss find_loss(struct leases *t, read_source *source, const struct
     if (memcmp(source->id.data, id, sizeof id) != 0 && get_u32(id + STREAM_ID_BYTES) != 0) {
         store_loss(t, source, LOSS(TRIMMED));
     }
-    if (map_stream_has_loss_since(map_stream_copy(t->map, s), source->since_ms)) {
+    if (map_stream_find_loss_ms(map_stream_copy(t->map, s)) > source->since_ms) {
         store_loss(t, source, LOSS(RECOVERED));
+    }
+    if (may_be_ahead_of_cluster(t, s)) {
+        store_loss(t, source, LOSS(RESTORED));
     }
     for (const struct application_lease *l = t->v; l < t->v + t->n; l++) {
         source_loss loss =
@@ -267,14 +288,29 @@ static void update_sources(struct leases *t)
     }
 }
 
+/* Below feature level 19, the loss could not be acknowledged. */
+static enum query_loss find_own_loss(struct leases *t)
+{
+    struct lease_sources *all = &t->sources;
+    if (all->job == NULL || all->job->query == NULL || t->map->level < FEATURE_LEVEL_JOB_DEFAULTS) {
+        return QUERY_LOSS_NONE;
+    }
+    const struct query_recoveries before = all->recoveries;
+    enum query_loss loss = map_query_find_loss(t->map, all->job, &all->recoveries);
+    t->changed |= t->run != 0 && memcmp(&before, &all->recoveries, sizeof before) != 0;
+    return loss;
+}
+
 void lease_sources_check(struct leases *t)
 {
     struct lease_sources *all = &t->sources;
     all->lost = NULL;
+    all->own_loss = find_own_loss(t);
     for (unsigned i = 0; i < t->n; i++) {
-        t->v[i].is_stopped = false;
+        t->v[i].is_stopped = all->own_loss != QUERY_LOSS_NONE;
     }
-    if (all->job == NULL) {
+    t->plan_dirty |= all->job != NULL;
+    if (!job_keeps_results(all->job)) {
         return;
     }
     update_sources(t);
@@ -290,13 +326,16 @@ void lease_sources_check(struct leases *t)
             l->is_stopped |= l->in_map != NULL && l->in_map->stream == s;
         }
     }
-    t->plan_dirty = true;
 }
 
 void lease_sources_record(struct leases *t)
 {
-    if (t->sources.job != NULL) {
+    size_t before = t->sources.n;
+    if (job_keeps_results(t->sources.job)) {
         add_missing_sources(t, false);
+    }
+    if (t->sources.n > before) {
+        lease_sources_check(t);
     }
 }
 
@@ -308,7 +347,8 @@ void lease_sources_reset(struct leases *t)
 
 void lease_sources_check_checkpoint(struct leases *t, const struct application_lease *l)
 {
-    if (t->sources.job != NULL && !l->is_stopped && find_shard_loss(t, l) != LOSS(NONE)) {
+    if (job_keeps_results(t->sources.job) && !l->is_stopped &&
+        find_shard_loss(t, l) != LOSS(NONE)) {
         lease_sources_check(t);
     }
 }
@@ -338,13 +378,29 @@ bool lease_sources_describe_loss(const struct leases *t, char text[ERR_MAX])
                                          [LOSS(RESTORED)] = "restored to an earlier time",
                                          [LOSS(RECREATED)] = "deleted and created again"};
     const struct lease_sources *all = &t->sources;
-    if (all->lost == NULL) {
+    const Sluice__JobInfo *job = all->job;
+    if (all->lost == NULL && all->own_loss == QUERY_LOSS_NONE) {
         return false;
     }
-    err_set(text,
-            "its results include records that stream '%.128s' no longer has, because that was %s. "
-            "They must be replaced with the results of the records that exist now. To continue, ",
-            all->lost->name, causes[all->loss]);
-    job_append_resync_advice(all->job, map_job_has_expiring_source(t->map, all->job), text);
+    if (all->lost == NULL) {
+        err_set(text, "%s. If you accept that, '%s' keeps the results. Otherwise they",
+                map_query_describe_loss(all->own_loss),
+                job_format_command("query", "acknowledge", job->name, "").text);
+    } else if (all->loss == LOSS(RESTORED) && may_be_ahead_of_cluster(t, all->lost)) {
+        err_set(text,
+                "its results may include records that its stream no longer has, because the "
+                "cluster was restored. If the stream has lost none, 'sluice app reset delivery:%s "
+                "--start oldest' keeps the results. Otherwise they",
+                job->name);
+    } else {
+        err_set(text,
+                "its results include records that stream '%.128s' no longer has, because that was "
+                "%s. They",
+                all->lost->name, causes[all->loss]);
+    }
+    err_append(
+        text,
+        " must be replaced with the results of the records that exist now. To continue, run '%s'",
+        job_format_resync(job->kind, job->name, map_job_has_expiring_source(t->map, job)).text);
     return true;
 }

@@ -3,7 +3,9 @@
  * This concerns queries with state, views, and deliveries that keep a table. The lease table
  * records which streams a run has read. It grants no shard of a stream that has lost some of those
  * records, so no worker of any release can add the new history to the old one. A reset begins a new
- * run, which has read nothing. */
+ * run, which has read nothing.
+ *
+ * It also grants no shard of any query whose own state or target may have lost records. */
 #ifndef SLUICE_LEASE_SOURCES_H
 #define SLUICE_LEASE_SOURCES_H
 

@@ -20,6 +20,7 @@
 
 #include "server/application/lease_counts.h"
 #include "server/state/cluster_map.h"
+#include "server/state/map/map_query.h"
 #include "sluice.pb-c.h"
 
 enum {
@@ -95,13 +96,15 @@ struct application_lease {
 
 /* See lease_sources.h. */
 struct lease_sources {
-    Sluice__JobInfo *job; /* NULL unless the application's job keeps results */
+    Sluice__JobInfo *job; /* NULL unless the application's job is a query or a mirror */
     uint64_t job_index;
     Sluice__ApplicationItem__Source **v;
     size_t n;
     bool are_stored;
     const struct map_stream *lost; /* a stream that stops the job, or NULL */
     Sluice__ApplicationItem__Source__Loss loss;
+    struct query_recoveries recoveries;
+    enum query_loss own_loss; /* stops the job unless it is NONE */
 };
 
 struct leases {

@@ -17,6 +17,8 @@ void leases_sort(struct leases *t);
 void lease_mark_changed(struct leases *t, struct application_lease *l);
 /* Refuses whatever a holder sends under the present counter from now on. */
 void lease_raise_counter(struct leases *t, struct application_lease *l);
+/* Returns a number that only counters and resets since the cluster's last restore exceed. */
+uint64_t leases_get_restore_counter(const struct leases *t);
 /* copies the note */
 void lease_set_note(struct leases *t, struct application_lease *l, const void *note, size_t len);
 

@@ -345,13 +345,18 @@ void leases_plan(struct leases *t, uint64_t now_ms)
     free(workers);
 }
 
+uint64_t leases_get_restore_counter(const struct leases *t)
+{
+    enum { JUMP_BITS = 20, JUMPS_MAX = 4000 }; /* a fence's epoch has 32 bits */
+    return min_u64(t->map->restored_owner, JUMPS_MAX) << JUMP_BITS;
+}
+
 /* After a restore or a recovery, fences and workers may know counters that the leases lack. A
  * restore's jump passes those of 31 recoveries. */
 static uint64_t first_counter(const struct leases *t)
 {
-    enum { JUMP_BITS = 20, JUMPS_MAX = 4000 }; /* a fence's epoch has 32 bits */
     enum { RECOVERY_BITS = 15, RECOVERIES_MAX = 1000 };
-    return (min_u64(t->map->restored_owner, JUMPS_MAX) << JUMP_BITS) +
+    return leases_get_restore_counter(t) +
            (min_u64(t->recoveries, RECOVERIES_MAX) << RECOVERY_BITS);
 }
 

@@ -65,9 +65,32 @@ soon "what is no JSON is among the failures, for each" 2 bucket 's3.list_objects
 delivery to-s3 --from orders --to 's3://lake/orders/!{partitionKeyFromQuery:who}/!{timestamp:yyyy/MM}/' --partition 'who=.user.name // "nobody"' --format lines
 soon "S3 has an object for each customer" "['Ann', 'Bob']" bucket '[o["Key"].split("/")[1] for o in s3.list_objects_v2(Bucket="lake", Prefix="orders/").get("Contents", [])]'
 
-"$sluice" stream create sales >/dev/null
+"$sluice" stream create sales --shards 1 >/dev/null
 printf '%s\n' '{"id": 1, "total": 12.25}' '{"id": 2, "total": 7}' | "$sluice" put sales - >/dev/null
 delivery to-redshift --from sales --to redshift:public.loaded --columns id,total --staging s3://lake/staged/ --staging-connection store --gzip
 soon "Redshift has loaded the rows" '1|12.25
 2|7' ask 'SELECT id, total FROM loaded ORDER BY id'
+
+# Redshift returns to a snapshot. The first time, the stream still has the lost records.
+load_row() { echo "{\"id\": $1}" | "$sluice" put sales - >/dev/null; }
+read_loaded() { ask "SELECT string_agg(id::text, ' ' ORDER BY id) FROM loaded"; }
+read_redshift() { "$sluice" -o json delivery describe to-redshift | jq -r ".$1"; }
+lose_row() { # ID
+    ask 'DROP TABLE IF EXISTS snapshot; CREATE TABLE snapshot AS TABLE sluice_loads' >/dev/null
+    load_row "$1"
+    soon "row $1 is loaded" "$1" read_redshift records_processed
+    ask "DELETE FROM loaded WHERE id = $1; TRUNCATE sluice_loads;
+        INSERT INTO sluice_loads TABLE snapshot" >/dev/null
+}
+lose_row 3
+load_row 4
+soon "a lost row is loaded again, once" '1 2 3 4' read_loaded
+lose_row 5
+must "the lost record expires" exits 0 "$sluice" stream trim sales --all --yes
+load_row 6
+reset=(app reset delivery:to-redshift --start oldest)
+has_advice() { read_redshift reason | grep -q "run 'sluice ${reset[*]}'"; }
+check "the delivery stops" until_ok 20 has_advice
+must "its advice" exits 0 "$sluice" "${reset[@]}"
+soon "it continues" '1 2 3 4 6' read_loaded
 check "no worker's message has a secret" bash -c '! grep -q -e "open sesame" -e "$STORE_SECRET" "$1"' sh "$work/worker.log"

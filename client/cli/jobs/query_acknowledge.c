@@ -1,5 +1,5 @@
 /* query_acknowledge.c: `sluice query acknowledge`, which ends the warnings about the records that
- * a query has left out so far. */
+ * a query has left out so far, and its stop after a recovery. */
 #include "client/cli/jobs/job.h"
 
 static int run_acknowledge(struct cli *c)
@@ -31,6 +31,7 @@ const struct cli_command cli_query_acknowledge = {
     1,
     1,
     "Accept the late and failed records that a query has left out so far. A SELECT on its view "
-    "then warns only of later ones. The dead letters are kept.",
+    "then warns only of later ones. The dead letters are kept. A query that has stopped because "
+    "its state or target was recovered continues with the results that it has.",
     {{.name = NULL}},
     run_acknowledge};

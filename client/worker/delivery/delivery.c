@@ -105,7 +105,9 @@ static void ops_count(void *user, const Sluice__JobState *counts)
 
 static void ops_delivered(void *user, const struct omissions *omitted)
 {
-    upkeep_add_batch(&((struct delivery_lease *)user)->running->upkeep, omitted);
+    struct delivery_job *r = ((struct delivery_lease *)user)->running;
+    upkeep_add_batch(&r->upkeep, omitted);
+    repair_note_write(&r->repair);
 }
 
 static bool ops_has_receipts(void *user)
@@ -145,6 +147,11 @@ static uint64_t ops_wall_ms(void *user)
 static uint64_t ops_retention_ms(void *user)
 {
     return job_retention_ms(((struct delivery_lease *)user)->running->job);
+}
+
+static bool ops_never_expires(void *user)
+{
+    return job_source_never_expires(((struct delivery_lease *)user)->running->job);
 }
 
 static bool ops_is_compacted(void *user)
@@ -340,6 +347,7 @@ static int initialize(struct sluice_consumer_shard *s,
                                            .wall_ms = ops_wall_ms,
                                            .retention_ms = ops_retention_ms,
                                            .is_compacted = ops_is_compacted,
+                                           .never_expires = ops_never_expires,
                                            .get_schema = ops_get_schema,
                                            .check_row = r->watch != NULL ? ops_check_row : NULL,
                                            .get_only_shard = ops_get_only_shard,

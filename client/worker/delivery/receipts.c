@@ -8,6 +8,7 @@
 
 #include "client/worker/job.h"
 #include "proto/base.h"
+#include "proto/crc32c.h"
 
 enum { PAGE_ITEMS = 500, TEXT_SIZE = 192, KEPT_RECEIPTS = 1000 };
 
@@ -38,10 +39,6 @@ static void add_item(struct receipts *r, const char *key, const char *text, uint
     }
     if (strcmp(key, RECEIPTS_STOPPED_KEY) == 0) {
         r->stopped_run = first;
-        return;
-    }
-    if (strcmp(key, RECEIPTS_SURPLUS_KEY) == 0) {
-        r->surplus_run = first;
         return;
     }
     struct receipt one = {.shard = (uint32_t)strtoul(key + JOB_ITEM_PREFIX_LEN, NULL, 16),
@@ -109,6 +106,8 @@ void receipts_free(struct receipts *r)
     free(r->v);
 }
 
+/* ---- comparing ---- */
+
 /* Arrival times come first, because a restore of the stream reuses offsets. */
 bool receipt_is_ahead(const struct delivery_progress *committed,
                       const struct delivery_progress *marker)
@@ -119,6 +118,44 @@ bool receipt_is_ahead(const struct delivery_progress *committed,
     return marker->time_ms != committed->time_ms
                ? marker->time_ms < committed->time_ms
                : record_position_compare(&marker->upto, &committed->upto) < 0;
+}
+
+uint32_t receipt_hash_destination(const char *connection, const char *table)
+{
+    return crc32c(crc32c(0, connection, strlen(connection) + 1), table, strlen(table));
+}
+
+/* Another connection or table has lost nothing by lacking the marker: it starts where the delivery
+ * was when it was updated. */
+void receipt_set_found(struct receipt *r, uint32_t destination,
+                       const struct delivery_progress *marker)
+{
+    r->found = *marker;
+    r->is_lost = receipt_is_ahead(&r->committed, marker) &&
+                 (marker->planned_ms != 0 || r->destination == destination);
+}
+
+void receipts_continue_stopped_run(const struct receipts *all, const struct sink_batch *b,
+                                   struct delivery_progress *marker)
+{
+    if (all->stopped_run > all->emptied_run && b->run > all->stopped_run &&
+        marker->run == all->stopped_run) {
+        marker->run = b->run;
+        marker->from = 0;
+    }
+}
+
+bool receipts_check_batch(const struct receipts *all, struct sink_batch *b,
+                          const struct delivery_progress *marker)
+{
+    bool is_lost = b->repaired != NULL && receipt_is_ahead(&b->repaired->found, marker);
+    for (size_t i = 0; i < all->n; i++) {
+        is_lost |= all->v[i].is_lost;
+    }
+    if (is_lost) {
+        b->needs_repair = b->restart_retry_time = true;
+    }
+    return !is_lost;
 }
 
 /* ---- storing ---- */
@@ -153,6 +190,23 @@ bool receipt_save(struct job *j, const struct receipt *r, bool if_unchanged, cha
     snprintf(text, sizeof text, "%" PRIu64 " %" PRIu32 " %" PRIu64 " %" PRIu32 "%s", r->created_s,
              r->destination, r->committed.upto.offset, r->committed.upto.sub, run);
     return write_item(j, key, text, if_unchanged ? &r->version : NULL, err);
+}
+
+bool receipt_save_batch(struct job *j, uint32_t destination, const struct sink_batch *b,
+                        const struct delivery_progress *marker, char err[ERR_MAX])
+{
+    const struct receipt r = {.shard = b->shard,
+                              .created_s = b->created_s,
+                              .destination = destination,
+                              .committed = *marker};
+    if (marker->run != b->run) { /* nothing was written, or this worker has missed a reset */
+        return true;
+    }
+    if (b->repaired != NULL) {
+        b->repaired->found = *marker;
+        return true;
+    }
+    return receipt_save(j, &r, false, err);
 }
 
 bool receipts_save_run(struct job *j, const char *key, uint64_t run, char err[ERR_MAX])

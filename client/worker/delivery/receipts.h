@@ -5,7 +5,6 @@
  *
  *   "j/d/" | the shard, as 8 hex digits   CREATED DESTINATION OFFSET SUB/RUN/FROM/TIME
  *   "j/d/emptied", "j/d/stopped"          a run; see struct receipts
- *   "j/d/surplus"                         a run; see struct receipts
  *   "j/d/index"                           see http/index_empty.c
  *
  * The functions block. Those that return false fill `err`. */
@@ -17,7 +16,6 @@
 
 #define RECEIPTS_EMPTIED_KEY JOB_RECEIPT_PREFIX "emptied"
 #define RECEIPTS_STOPPED_KEY JOB_RECEIPT_PREFIX "stopped"
-#define RECEIPTS_SURPLUS_KEY JOB_RECEIPT_PREFIX "surplus"
 
 struct receipt {
     uint32_t shard;
@@ -41,7 +39,6 @@ struct receipts {
     /* The last run that stopped, because the stream no longer had what the table lost. A reset then
      * skips the records that the table has. */
     uint64_t stopped_run;
-    uint64_t surplus_run; /* the last run whose table had records that the stream has lost */
 };
 
 bool receipts_load_all(struct receipts *r, char err[ERR_MAX]);
@@ -53,6 +50,22 @@ void receipts_free(struct receipts *r);
 /* Returns true if the marker lacks a commit that `committed` includes. No I/O. */
 bool receipt_is_ahead(const struct delivery_progress *committed,
                       const struct delivery_progress *marker);
+/* Returns the `destination` of a receipt. No I/O. */
+uint32_t receipt_hash_destination(const char *connection, const char *table);
+/* Sets `found` and `is_lost` from the marker that the sink's destination has. No I/O. */
+void receipt_set_found(struct receipt *r, uint32_t destination,
+                       const struct delivery_progress *marker);
+/* Moves the marker to the batch's run, if a reset is to skip what the table has. No I/O. */
+void receipts_continue_stopped_run(const struct receipts *all, const struct sink_batch *b,
+                                   struct delivery_progress *marker);
+/* Returns false, and sets b->needs_repair, if a receipt `is_lost`, or if the batch's own repair is.
+ * `marker` is that of the batch's shard. No I/O. */
+bool receipts_check_batch(const struct receipts *all, struct sink_batch *b,
+                          const struct delivery_progress *marker);
+#define RECEIPTS_LOST_FORMAT "table %s lacks rows that were written, which must be restored first"
+/* Stores the marker that a batch has committed as its shard's receipt. */
+bool receipt_save_batch(struct job *j, uint32_t destination, const struct sink_batch *b,
+                        const struct delivery_progress *marker, char err[ERR_MAX]);
 /* Stores a receipt. With `if_unchanged`, does nothing if its item has another version by now. */
 bool receipt_save(struct job *j, const struct receipt *r, bool if_unchanged, char err[ERR_MAX]);
 /* Stores a run under one of the keys above. */

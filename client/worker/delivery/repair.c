@@ -30,8 +30,10 @@ void repair_init(struct delivery_repair *r, struct job *j, const Sluice__JobInfo
                  const struct sink *sink)
 {
     bool checks = sink != NULL && sink->compare_receipts != NULL;
-    *r = (struct delivery_repair){
-        .job = j, .info = info, .due_ms = checks ? worker_now_ms() + CHECK_MS : UINT64_MAX};
+    *r = (struct delivery_repair){.job = j,
+                                  .info = info,
+                                  .due_ms = checks ? worker_now_ms() + CHECK_MS : UINT64_MAX,
+                                  .follows_writes = checks && sink->bills_idle_checks};
     pthread_mutex_init(&r->running, NULL);
     pthread_mutex_init(&r->lock, NULL);
 }
@@ -45,6 +47,14 @@ void repair_deinit(struct delivery_repair *r)
 void repair_request(struct delivery_repair *r)
 {
     r->due_ms = 0;
+}
+
+void repair_note_write(struct delivery_repair *r)
+{
+    uint_fast64_t never = UINT64_MAX;
+    if (r->follows_writes) {
+        atomic_compare_exchange_strong(&r->due_ms, &never, worker_now_ms() + CHECK_MS);
+    }
 }
 
 bool repair_is_due(const struct delivery_repair *r)
@@ -98,8 +108,8 @@ static bool stop_at_gap(const struct shard_repair *s, char err[ERR_MAX])
     if (s->never_expires && delivery_keeps_table(info)) {
         return err_fail(err,
                         "the database has lost committed changes, and compaction may have removed "
-                        "deletes among them" SINK_RESYNC_ADVICE,
-                        info->name);
+                        "deletes among them" SINK_ADVICE "%s'",
+                        job_format_resync(info->kind, info->name, false).text);
     }
     return receipts_save_run(s->repair->job, RECEIPTS_STOPPED_KEY, s->receipt->committed.run,
                              err) &&
@@ -243,68 +253,6 @@ static bool repair_shard(struct delivery_repair *r, const struct delivery *setti
 
 enum repair_result { REPAIR_NOT_NEEDED, REPAIR_DONE, REPAIR_UNKNOWN, REPAIR_FAILED };
 
-/* Sets *has_surplus if a marker is past the end of a closed shard. A restore of the cluster does
- * that, because it sets the stream and the checkpoints back, but not the table. Returns false if
- * it cannot check. */
-static bool find_surplus(const struct delivery_repair *r, const struct delivery *d,
-                         const struct sink_batch *b, bool *has_surplus, char err[ERR_MAX])
-{
-    Sluice__StreamDescribe m = SLUICE__STREAM_DESCRIBE__INIT;
-    m.name = r->info->stream;
-    struct job_reply reply;
-    int code = job_request(r->job, FRAME_STREAM_DESCRIBE, &m.base, NULL, &reply);
-    const Sluice__StreamInfo *stream =
-        code == 0 ? ((const Sluice__StreamReply *)reply.message)->stream : NULL;
-    size_t n_shards = stream != NULL ? stream->n_shards : 0;
-    /* These receipts have no commits, so the sink only reads their markers. */
-    struct receipts closed = {.v = xcalloc(n_shards + 1, sizeof *closed.v)};
-    uint64_t *ends = xcalloc(n_shards + 1, sizeof *ends);
-    for (size_t i = 0; i < n_shards; i++) {
-        const Sluice__ShardInfo *shard = stream->shards[i];
-        if (shard->ended_ms != 0) {
-            ends[closed.n] = shard->ended_offset;
-            closed.v[closed.n++] =
-                (struct receipt){.shard = shard->shard, .created_s = shard->created_s};
-        }
-    }
-    bool ok = stream != NULL &&
-              (closed.n == 0 || d->to.sink->compare_receipts(d->to.open, b, &closed, err));
-    for (size_t i = 0; ok && i < closed.n; i++) {
-        const struct delivery_progress *marker = &closed.v[i].found;
-        *has_surplus |= marker->run >= b->run && marker->upto.offset >= ends[i];
-    }
-    free(ends);
-    receipts_free(&closed);
-    protobuf_c_message_free_unpacked(reply.message, NULL);
-    return ok;
-}
-
-/* Stops a mirror whose table has records that the stream has lost. The run is stored, because the
- * shard that shows the loss can expire. */
-static enum repair_result check_surplus(const struct delivery_repair *r, const struct delivery *d,
-                                        const struct sink_batch *b, uint64_t surplus_run,
-                                        char err[ERR_MAX])
-{
-    if (b->run == 0 || !delivery_keeps_table(r->info) ||
-        job_get_cluster_level(r->job) < FEATURE_LEVEL_JOB_DEFAULTS) {
-        return REPAIR_NOT_NEEDED;
-    }
-    bool has_surplus = surplus_run == b->run;
-    if (!has_surplus &&
-        (!find_surplus(r, d, b, &has_surplus, err) ||
-         (has_surplus && !receipts_save_run(r->job, RECEIPTS_SURPLUS_KEY, b->run, err)))) {
-        return REPAIR_UNKNOWN;
-    }
-    if (!has_surplus) {
-        return REPAIR_NOT_NEEDED;
-    }
-    err_set(err,
-            "its table includes records that stream '%.128s' no longer has, because that was "
-            "restored to an earlier time" SINK_RESYNC_ADVICE,
-            r->info->stream, r->info->name);
-    return REPAIR_FAILED;
-}
-
 static enum repair_result repair_shards(struct delivery_repair *r, const struct delivery *d,
                                         const struct delivery_shard_ops *ops, char err[ERR_MAX])
 {
@@ -318,9 +266,6 @@ static enum repair_result repair_shards(struct delivery_repair *r, const struct 
         if (all.v[i].is_lost) {
             result = repair_shard(r, d, ops, &all.v[i], err) ? REPAIR_DONE : REPAIR_FAILED;
         }
-    }
-    if (result == REPAIR_NOT_NEEDED) {
-        result = check_surplus(r, d, &b, all.surplus_run, err);
     }
     uint64_t retention_ms = job_retention_ms(r->job), now_ms = worker_wall_ms();
     if (result == REPAIR_NOT_NEEDED && retention_ms != 0 && retention_ms < now_ms) {
@@ -342,7 +287,9 @@ bool repair_run(struct delivery_repair *r, const struct delivery *d,
     for (unsigned i = 0; i < ROUNDS_MAX && result == REPAIR_DONE; i++) {
         result = repair_shards(r, d, ops, err);
     }
-    r->due_ms = worker_now_ms() + (result == REPAIR_NOT_NEEDED ? CHECK_MS : RETRY_MS);
+    r->due_ms = result != REPAIR_NOT_NEEDED ? worker_now_ms() + RETRY_MS
+                : r->follows_writes         ? UINT64_MAX
+                                            : worker_now_ms() + CHECK_MS;
     pthread_mutex_lock(&r->lock);
     if (result == REPAIR_FAILED && strcmp(err, r->reason) != 0) {
         job_log_loss(r->job, "stuck: " WORKER_LOG_PRIVATE "%s", err);

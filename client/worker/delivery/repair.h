@@ -14,6 +14,7 @@ struct delivery_repair {
     struct job *job;
     const Sluice__JobInfo *info;
     atomic_uint_fast64_t due_ms;
+    bool follows_writes; /* see bills_idle_checks */
     pthread_mutex_t running;
     pthread_mutex_t lock; /* protects the following */
     char reason[ERR_MAX]; /* for which the delivery is stuck, or "" */
@@ -26,6 +27,8 @@ void repair_deinit(struct delivery_repair *r);
 
 /* Makes a repair due now. One is also due periodically, which checks an idle delivery. */
 void repair_request(struct delivery_repair *r);
+/* Reports that a batch was written. */
+void repair_note_write(struct delivery_repair *r);
 bool repair_is_due(const struct delivery_repair *r);
 /* Checks the destination, and repairs it if necessary, unless another thread is doing so. The sinks
  * must be open. `ops` are those of any shard. Returns true if it lacks nothing now. Blocks. */

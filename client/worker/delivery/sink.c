@@ -24,3 +24,8 @@ const Sluice__Connection *sink_connection(const struct sink_options *o, const ch
     size_t i = ARRAY_INDEX_OF(o->connections, o->n_connections, ->name, name);
     return i < o->n_connections ? o->connections[i] : NULL;
 }
+
+struct job_command sink_format_resync(const struct sink_batch *b)
+{
+    return job_format_resync(SLUICE__JOB_KIND__DELIVERY, b->job, !b->never_expires);
+}

@@ -15,12 +15,12 @@
 #include "client/worker/delivery/records/decoding.h"
 #include "proto/batch_extras.h"
 #include "proto/jobs/destination.h"
+#include "proto/jobs/resync_advice.h"
 #include "proto/util/err.h"
 #include "sluice.pb-c.h"
 
 /* The end of a reason for which a delivery is stuck: one command, and a closing quote. */
 #define SINK_ADVICE ". To continue, run '"
-#define SINK_RESYNC_ADVICE SINK_ADVICE "sluice delivery resync %s --force'"
 
 enum { SINK_ERROR_SIZE = 640 };
 
@@ -82,7 +82,8 @@ struct sink_batch {
     /* the shard's creation time, needed to turn offsets into sequence numbers (proto/seqno.h) */
     uint64_t created_s;
     uint64_t planned_ms, version;
-    uint64_t run; /* of the job's application; each reset increments it. 0: unknown */
+    uint64_t run;       /* of the job's application; each reset increments it. 0: unknown */
+    bool never_expires; /* the stream keeps its live records forever */
     /* the batch's objects may already exist with unescaped partition values, so do not escape
      * them */
     bool verbatim_values;
@@ -207,9 +208,12 @@ struct sink {
     bool takes_json_as_string;  /* for change events, as in struct format_spec */
     bool orders_truncates;      /* by their source positions, with the changes of other shards */
     bool groups_batches;        /* the shards' batches share a commit in each interval */
+    bool bills_idle_checks;     /* so receipts are compared only after a write */
     const char *reserved_field; /* as in struct format_spec */
 };
 
+/* Returns the command that empties the batch's destination and fills it again. */
+struct job_command sink_format_resync(const struct sink_batch *b);
 /* Returns the job's connection with this name, or NULL if there is none. */
 const Sluice__Connection *sink_connection(const struct sink_options *o, const char *name);
 /* Returns the sink for a kind of connection, or NULL if this program has none. */

@@ -115,10 +115,11 @@ bool delivery_check_mode(const struct job *j, const Sluice__JobInfo *job, char e
     if (delivery_can_mirror(job->delivery)) {
         err_append(err,
                    ". If that is intended, update it with --mode append. Otherwise, empty the "
-                   "destination and make it a mirror" SINK_RESYNC_ADVICE,
-                   job->name);
+                   "destination and make it a mirror" SINK_ADVICE "%s'",
+                   job_format_resync(job->kind, job->name, !job_source_never_expires(j)).text);
     } else {
-        err_append(err, SINK_ADVICE "sluice delivery update %s --mode append'", job->name);
+        err_append(err, SINK_ADVICE "%s'",
+                   job_format_command("delivery", "update", job->name, " --mode append").text);
     }
     return false;
 }

@@ -110,7 +110,9 @@ static bool has_change_events(const struct source_watch *w)
 
 void source_watch_advise_resync(const struct source_watch *w, char text[ERR_MAX])
 {
-    job_append_resync_advice(w->o.info, !job_source_never_expires(w->o.job), text);
+    const Sluice__JobInfo *job = w->o.info;
+    err_append(text, "run '%s'",
+               job_format_resync(job->kind, job->name, !job_source_never_expires(w->o.job)).text);
 }
 
 void source_watch_advise_refill(const struct source_watch *w, char text[ERR_MAX])

@@ -544,8 +544,7 @@ static int change(struct job_change *x, Sluice__JobInfo *job)
     case CHANGE(SKIP):
         return add_skip(x, job);
     case CHANGE(ACKNOWLEDGE):
-        next.failures_acknowledged = m->job->failures_acknowledged;
-        return encode_job(x, next);
+        return encode_job(x, job_letters_acknowledge(x->call->c, next, m->job));
     case CHANGE(PAUSE):
         next.paused = true;
         x->unchanged = job->paused;

@@ -55,6 +55,14 @@ void job_letters_create(struct call *call, const Sluice__StreamCreate *m)
     }
 }
 
+Sluice__JobInfo job_letters_acknowledge(struct controller *c, Sluice__JobInfo job,
+                                        const Sluice__JobInfo *request)
+{
+    job.failures_acknowledged = request->failures_acknowledged;
+    job.acknowledged_ms = controller_time(c);
+    return job;
+}
+
 /* A full list ends with the name that stands for any stream. */
 static void add_former_input(Sluice__JobInfo *next, char *stream)
 {
@@ -73,6 +81,7 @@ void job_letters_carry_over(const struct cluster_map *map, const Sluice__JobInfo
                             Sluice__JobInfo *next, char *storage[JOB_FORMER_INPUTS_MAX])
 {
     next->failures_acknowledged = before != NULL ? before->failures_acknowledged : 0;
+    next->acknowledged_ms = before != NULL ? before->acknowledged_ms : 0;
     next->former_inputs = storage;
     next->n_former_inputs = 0;
     if (before == NULL || before->query == NULL || next->query == NULL ||

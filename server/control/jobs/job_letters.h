@@ -18,5 +18,8 @@ void job_letters_create(struct call *call, const Sluice__StreamCreate *m);
  * creation. next->former_inputs then is `storage`, whose strings point into `before`. */
 void job_letters_carry_over(const struct cluster_map *map, const Sluice__JobInfo *before,
                             Sluice__JobInfo *next, char *storage[JOB_FORMER_INPUTS_MAX]);
+/* Returns the job after the change ACKNOWLEDGE. */
+Sluice__JobInfo job_letters_acknowledge(struct controller *c, Sluice__JobInfo job,
+                                        const Sluice__JobInfo *request);
 
 #endif

@@ -9,7 +9,7 @@
 #include "proto/function.h"
 #include "proto/job.h"
 #include "proto/jobs/archives.h"
-#include "proto/util/err.h"
+#include "proto/jobs/resync_advice.h"
 #include "server/control/jobs/job_lookup.h"
 #include "server/state/map/map_compaction.h"
 #include "server/state/map/map_internal.h"
@@ -53,11 +53,13 @@ static const char LOG_INDEX[] =
     "deleted ones may return. Until a log stream's next event, only FilterLogEvents has its last "
     "ones.";
 static const char QUERY_STATE[] =
-    "These queries may have lost a part of their state, and then stop or give wrong results. The "
-    "repair computes all results again from the records that their sources still have.";
+    "These queries may have lost a part of their state, and stop. The repair computes all results "
+    "again from the records that their sources still have. 'sluice query acknowledge' keeps the "
+    "results instead, although they may be wrong.";
 static const char QUERY_TARGET[] =
-    "The targets of these queries may lack results. The repair writes all results again from the "
-    "records that their sources still have. A row whose deletion was lost remains.";
+    "The targets of these queries may lack results, so they stop. The repair writes all results "
+    "again from the records that their sources still have. A row whose deletion was lost remains. "
+    "'sluice query acknowledge' continues without that.";
 static const char QUERY_SOURCE[] =
     "The results of these queries may include records that their sources have lost. One with state "
     "then stops, and its status has the command that continues.";
@@ -207,23 +209,12 @@ static bool add_job_impact(struct job_impact *x, const char *consequence, const 
     return cause != NULL;
 }
 
-/* Writes a command for a job, whose name needs no quotes but may resemble an option. */
-static void format_command(char out[ERR_MAX], const char *command, const char *name,
-                           const char *options)
-{
-    if (name[0] == '-') {
-        err_set(out, "sluice %s%s -- %s", command, options, name);
-    } else {
-        err_set(out, "sluice %s %s%s", command, name, options);
-    }
-}
-
 static void add_query(struct job_impact *x)
 {
     const Sluice__JobInfo *job = x->job;
     bool expires = map_job_has_expiring_source(x->list->map, job);
-    char resync[ERR_MAX];
-    format_command(resync, "query resync", job->name, expires ? " --force" : "");
+    const struct job_command command = job_format_resync(job->kind, job->name, expires);
+    const char *resync = command.text;
     match_stream(x, internal_job_items(job->kind, job->name).text);
     match_stream(x, internal_job_records(job->kind, job->name).text);
     if (job->query->partitions == 0) {
@@ -260,14 +251,13 @@ static bool has_code_after(const Sluice__JobInfo *job, uint64_t end_offset)
 static void add_code(struct job_impact *x)
 {
     const Sluice__JobInfo *job = x->job;
-    char upload[ERR_MAX];
-    format_command(upload, job->layer != NULL ? "function layer publish" : "function update",
-                   job->name, " --zip FILE");
+    const struct job_command upload = job_format_command(
+        "function", job->layer != NULL ? "layer publish" : "update", job->name, " --zip FILE");
     match_stream(x, internal_job_items(job->kind, job->name).text);
     add_job_impact(x, CODE_STATUS, NULL);
     match_stream(x, internal_job_records(job->kind, job->name).text);
     if (x->cause != NULL && has_code_after(job, x->cause->end_offset)) {
-        add_job_impact(x, CODE, upload);
+        add_job_impact(x, CODE, upload.text);
     }
 }
 

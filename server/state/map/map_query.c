@@ -88,45 +88,54 @@ bool map_job_has_expiring_source(const struct cluster_map *m, const Sluice__JobI
     return false;
 }
 
+uint64_t map_stream_find_loss_ms(const struct map_stream *s)
+{
+    uint64_t ms = 0;
+    for (unsigned i = 0; s != NULL && i < s->n_shards; i++) {
+        const struct shard_recovery *r = &s->shards[i].recovery;
+        ms = max_u64(ms, r->number > 0 && !r->complete ? r->at_ms : 0);
+    }
+    return ms;
+}
+
 struct loss_search {
     const struct cluster_map *map;
     const Sluice__JobInfo *job;
-    bool found;
+    uint64_t *found_ms;
 };
-
-bool map_stream_has_loss_since(const struct map_stream *s, uint64_t since_ms)
-{
-    for (unsigned i = 0; s != NULL && i < s->n_shards; i++) {
-        const struct shard_recovery *r = &s->shards[i].recovery;
-        if (r->number > 0 && !r->complete && r->at_ms > since_ms) {
-            return true;
-        }
-    }
-    return false;
-}
 
 static void search_stream(void *user, const char *name)
 {
     struct loss_search *x = user;
     const struct map_stream *s = cluster_map_stream(x->map, x->job->account, name);
-    uint64_t since_ms = map_query_get_restart_ms(x->job);
-    x->found |= s != NULL && (map_stream_has_loss_since(s, since_ms) ||
-                              map_stream_has_loss_since(map_stream_copy(x->map, s), since_ms));
+    if (s != NULL) {
+        *x->found_ms = max_u64(*x->found_ms, map_stream_find_loss_ms(s));
+        *x->found_ms = max_u64(*x->found_ms, map_stream_find_loss_ms(map_stream_copy(x->map, s)));
+    }
 }
 
 /* A query without partitions has no state, and its targets drop what it writes again. */
-enum query_loss map_query_find_loss(const struct cluster_map *m, const Sluice__JobInfo *job)
+enum query_loss map_query_find_loss(const struct cluster_map *m, const Sluice__JobInfo *job,
+                                    struct query_recoveries *known)
 {
-    struct loss_search x = {.map = m, .job = job};
+    struct loss_search x = {.map = m, .job = job, .found_ms = &known->state_ms};
     if (job->query->partitions > 0) {
         search_stream(&x, internal_job_items(job->kind, job->name).text);
         search_stream(&x, internal_job_records(job->kind, job->name).text);
     }
-    if (x.found) {
-        return QUERY_LOSS_STATE;
-    }
+    x.found_ms = &known->target_ms;
     map_query_visit_targets(job, search_stream, &x);
-    return x.found ? QUERY_LOSS_RESULTS : QUERY_LOSS_NONE;
+    uint64_t since_ms = max_u64(map_query_get_restart_ms(job), job->acknowledged_ms);
+    return known->state_ms > since_ms    ? QUERY_LOSS_STATE
+           : known->target_ms > since_ms ? QUERY_LOSS_RESULTS
+                                         : QUERY_LOSS_NONE;
+}
+
+const char *map_query_describe_loss(enum query_loss loss)
+{
+    return loss == QUERY_LOSS_STATE
+               ? "its results may be wrong, because its state was recovered when nodes were lost"
+               : "results may be missing, because a target was recovered when nodes were lost";
 }
 
 void map_query_identify_source(const struct map_stream *s, uint8_t id[SOURCE_ID_BYTES])

@@ -16,12 +16,20 @@ uint64_t map_query_get_restart_ms(const Sluice__JobInfo *job);
 /* Returns true if a source's records expire, so that the job's `resync` needs --force. */
 bool map_job_has_expiring_source(const struct cluster_map *m, const Sluice__JobInfo *job);
 
-/* Returns true if a recovery after that time may have lost records. `s` may be NULL. */
-bool map_stream_has_loss_since(const struct map_stream *s, uint64_t since_ms);
+/* Returns the time of the last recovery that may have lost records, or 0. `s` may be NULL. */
+uint64_t map_stream_find_loss_ms(const struct map_stream *s);
 
+/* The times of the last such recoveries of a query's own streams, and of its targets. */
+struct query_recoveries {
+    uint64_t state_ms, target_ms;
+};
 enum query_loss { QUERY_LOSS_NONE, QUERY_LOSS_RESULTS, QUERY_LOSS_STATE };
-/* Returns the greatest loss that a recovery may have caused since the query's last restart. */
-enum query_loss map_query_find_loss(const struct cluster_map *m, const Sluice__JobInfo *job);
+/* Adds the recoveries in the map to `known`. Returns the greatest loss that these may have caused
+ * since the query was last restarted or acknowledged. */
+enum query_loss map_query_find_loss(const struct cluster_map *m, const Sluice__JobInfo *job,
+                                    struct query_recoveries *known);
+/* Returns the start of a message about a loss other than NONE. */
+const char *map_query_describe_loss(enum query_loss loss);
 
 /* Writes an element of JobInfo.source_ids: the stream's id, and the checksum of its
  * COMPACTION_TRIM_MARKER or 0. */

@@ -236,14 +236,17 @@ def run_until_loss(jobs: Jobs) -> None:
 def check_views(jobs: Jobs, repairs: dict[str, str]) -> None:
     if COPY == "current":
         equal("views continue exactly", until_equal(60, jobs.list_wrong_views, []), [])
-    else:
-        time.sleep(10)  # a wrong view has no event to wait for
+
+    def get_reason(view: str) -> str:
+        status = describe("query", "describe", view)
+        return str(status["reason"]) if status["state"] == "stuck" else ""
+
     for view in jobs.views:
-        notice = describe("query", "describe", view)["notice"]
         if view in repairs:
-            check(f"{view} names its repair", repairs[view] in notice, notice)
+            stops = until(30, lambda v=view: repairs[v] in get_reason(v))
+            check(f"{view} stops, and names its repair", stops, get_reason(view))
             world.run_repair(repairs[view])
-        equal(f"{view} then has no notice", describe("query", "describe", view)["notice"], "")
+        equal(f"{view} then runs", until_equal(60, lambda v=view: get_reason(v), ""), "")
     equal("repaired views are right", until_equal(60, jobs.list_wrong_views, []), [])
     jobs.write()
     equal("and stay so", until_equal(60, jobs.list_wrong_views, []), [])

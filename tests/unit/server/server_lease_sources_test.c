@@ -1,8 +1,9 @@
-/* Tests when a lease table stops a query whose source has lost records. */
+/* Tests when a lease table stops a job whose source, state or target has lost records. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
 #include <stdint.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -27,11 +28,14 @@ static struct test_world {
     bool is_cut;         /* shard 0 has ended at END, and has a child */
     struct shard_origin origin;
     struct shard_recovery recovery;
+    bool is_mirror, is_stateless; /* otherwise the job is a query with state */
+    const char *recovered;        /* a stream besides the source that may have lost records */
+    uint64_t created_ms, acknowledged_ms;
     struct lease_write items[WRITES_MAX];
     size_t n_items;
 } w;
 
-static void add_query(struct cluster_map *m)
+static void add_job(struct cluster_map *m)
 {
     uint8_t id[SOURCE_ID_BYTES] = {w.recorded_id};
     Sluice__JobInfo job = SLUICE__JOB_INFO__INIT;
@@ -39,19 +43,34 @@ static void add_query(struct cluster_map *m)
     Sluice__QueryInput input = SLUICE__QUERY_INPUT__INIT, *inputs = &input;
     input.stream = (char *)"orders";
     query.inputs = &inputs;
-    query.n_inputs = query.partitions = 1;
+    query.n_inputs = 1;
+    query.partitions = !w.is_stateless;
+    query.text = (char *)"INSERT INTO totals SELECT 1";
+    job.name = (char *)"q";
+    job.account = (char *)ACCOUNT;
+    job.created_ms = w.created_ms;
+    job.acknowledged_ms = w.acknowledged_ms;
     job.kind = SLUICE__JOB_KIND__QUERY;
     job.query = &query;
     job.source_ids = &(ProtobufCBinaryData){sizeof id, id};
     job.n_source_ids = w.recorded_id != 0;
+    Sluice__Delivery delivery = SLUICE__DELIVERY__INIT;
+    Sluice__DeliveryIndex index = SLUICE__DELIVERY_INDEX__INIT;
+    if (w.is_mirror) {
+        delivery.to = SLUICE__CONNECTION__KIND__OPENSEARCH;
+        delivery.index = &index;
+        delivery.mode = SLUICE__DELIVERY__MODE__MIRROR;
+        job.kind = SLUICE__JOB_KIND__DELIVERY;
+        job.delivery = &delivery;
+        job.stream = input.stream;
+        job.query = NULL;
+    }
     size_t len;
     int code;
     uint8_t *body = message_pack(&job.base, &len);
-    const struct access_entry e = {.type = ACCESS_JOB,
-                                   .account = ACCOUNT,
-                                   .name = "query:q",
-                                   .body = body,
-                                   .n = (uint32_t)len};
+    struct access_entry e = {
+        .type = ACCESS_JOB, .account = ACCOUNT, .body = body, .n = (uint32_t)len};
+    snprintf(e.name, sizeof e.name, "%s:q", w.is_mirror ? "delivery" : "query");
     const struct access_state *jobs = access_state_apply(m->jobs, &e, m->version, &code);
     assert_non_null(jobs);
     access_state_unref(m->jobs);
@@ -80,8 +99,19 @@ static void apply_map(void)
     s.shards[1] = (struct map_shard){
         .shard = 1, .group = 11, .n_parents = 1, .has_base = true, .base = END + GAP};
     cluster_map_add(m, &s);
-    add_query(m);
-    lease_sources_set_job(w.leases, m, &(struct map_stream){.name = "@query:q"});
+    if (w.recovered != NULL) {
+        struct map_stream other = {.account = ACCOUNT, .id = {9}, .n_shards = 1};
+        snprintf(other.name, sizeof other.name, "%s", w.recovered);
+        other.shards = xcalloc(1, sizeof *other.shards);
+        *other.shards =
+            (struct map_shard){.group = 12, .recovery = {.number = 1, .at_ms = WALL_MS}};
+        cluster_map_add(m, &other);
+    }
+    m->restored_owner = w.origin.with_cluster ? 2 : 0;
+    add_job(m);
+    lease_sources_set_job(w.leases, m,
+                          w.is_mirror ? &(struct map_stream){.name = "@delivery:q"}
+                                      : &(struct map_stream){.name = "@query:q"});
     leases_set_map(w.leases, m);
     cluster_map_unref(m);
 }
@@ -152,7 +182,8 @@ static void expect_stop(const char *cause)
     assert_int_equal(sync_worker("next", false), 0);
     assert_true(lease_sources_describe_loss(w.leases, text));
     assert_non_null(strstr(text, cause));
-    assert_non_null(strstr(text, "To continue, run 'sluice query resync q --force'"));
+    assert_non_null(strstr(text, w.is_mirror ? "To continue, run 'sluice delivery resync q --force'"
+                                             : "To continue, run 'sluice query resync q --force'"));
 }
 
 static void expect_progress(void)
@@ -267,12 +298,92 @@ static void test_a_holder_that_has_vanished_stops(void **state)
     expect_stop("recovered");
 }
 
-static void test_a_restore_of_the_cluster_stops_nothing(void **state)
+static void restore_cluster(void)
+{
+    w.is_cut = true;
+    w.origin = (struct shard_origin){.restored = true, .with_cluster = true};
+    apply_map();
+    w.now_ms += LEASE_MS;
+}
+
+static void test_a_restore_of_the_cluster_stops_no_query(void **state)
 {
     (void)state;
     save_checkpoint(END + 1, false);
-    w.is_cut = true;
-    w.origin = (struct shard_origin){.restored = true, .with_cluster = true};
+    restore_cluster();
+    expect_progress();
+}
+
+static void test_a_restore_of_the_cluster_stops_a_mirror_until_a_reset(void **state)
+{
+    (void)state;
+    const char *err;
+    w.is_mirror = true;
+    restore_cluster();
+    expect_stop("the cluster was restored");
+    assert_int_equal(leases_reset(w.leases, NULL, WALL_MS, &err), 0);
+    commit();
+    change_leader();
+    w.now_ms += LEASE_MS;
+    expect_progress();
+}
+
+/* The backup has the mirror, but none of its leases. */
+static void test_a_mirror_that_began_after_the_backup_stops(void **state)
+{
+    tear_down(state);
+    w = (struct test_world){.level = FEATURE_LEVEL_JOB_DEFAULTS, .is_mirror = true};
+    w.leases = leases_new(ACCOUNT, w.now_ms);
+    restore_cluster();
+    expect_stop("the cluster was restored");
+    w.origin = (struct shard_origin){0}; /* the restored shard has expired */
+    change_leader();
+    expect_stop("restored");
+}
+
+static void test_a_mirror_that_is_newer_than_the_restore_runs(void **state)
+{
+    (void)state;
+    w.is_mirror = true;
+    w.created_ms = WALL_MS + 1;
+    restore_cluster();
+    expect_progress();
+}
+
+static void check_own_recovery(const char *stream, const char *cause)
+{
+    w.recovered = stream;
+    apply_map();
+    w.now_ms += LEASE_MS;
+    expect_stop(cause);
+    w.recovered = NULL; /* the recovered shard has expired */
+    w.acknowledged_ms = WALL_MS - 1;
+    change_leader();
+    expect_stop("'sluice query acknowledge q'");
+    w.acknowledged_ms = WALL_MS;
+    apply_map();
+    w.now_ms += LEASE_MS;
+    expect_progress();
+}
+
+static void test_a_recovered_state_stops_until_it_is_acknowledged(void **state)
+{
+    (void)state;
+    check_own_recovery(">query:q", "its state was recovered");
+}
+
+static void test_a_recovered_target_stops_even_a_query_without_state(void **state)
+{
+    (void)state;
+    w.is_stateless = true;
+    check_own_recovery("totals", "a target was recovered");
+}
+
+static void test_a_recovery_stops_nothing_that_could_not_be_acknowledged(void **state)
+{
+    tear_down(state);
+    start_at_level(FEATURE_LEVEL_OWNED_VIEWS);
+    w.recovered = "totals";
     apply_map();
     w.now_ms += LEASE_MS;
     expect_progress();
@@ -282,12 +393,19 @@ static void test_a_restore_of_the_cluster_stops_nothing(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {CASE(test_another_stream_stops_until_a_reset),
-                                       CASE(test_the_original_stream_can_return),
-                                       CASE(test_a_loss_before_the_upgrade_stops),
-                                       CASE(test_a_recovery_that_agrees_stops_nothing),
-                                       CASE(test_a_holder_that_has_read_further_stops),
-                                       CASE(test_a_holder_that_has_vanished_stops),
-                                       CASE(test_a_restore_of_the_cluster_stops_nothing)};
+    const struct CMUnitTest tests[] = {
+        CASE(test_another_stream_stops_until_a_reset),
+        CASE(test_the_original_stream_can_return),
+        CASE(test_a_loss_before_the_upgrade_stops),
+        CASE(test_a_recovery_that_agrees_stops_nothing),
+        CASE(test_a_holder_that_has_read_further_stops),
+        CASE(test_a_holder_that_has_vanished_stops),
+        CASE(test_a_restore_of_the_cluster_stops_no_query),
+        CASE(test_a_restore_of_the_cluster_stops_a_mirror_until_a_reset),
+        CASE(test_a_mirror_that_began_after_the_backup_stops),
+        CASE(test_a_mirror_that_is_newer_than_the_restore_runs),
+        CASE(test_a_recovered_state_stops_until_it_is_acknowledged),
+        CASE(test_a_recovered_target_stops_even_a_query_without_state),
+        CASE(test_a_recovery_stops_nothing_that_could_not_be_acknowledged)};
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -10,6 +10,7 @@
 #include "client/worker/delivery/records/document.h"
 #include "client/worker/delivery/database/progress.h"
 #include "client/worker/delivery/database/redshift_decimals.h"
+#include "client/worker/delivery/receipts.h"
 #include "client/worker/delivery/sink_outcome.h"
 #include "proto/base.h"
 #include "proto/crc32c.h"
@@ -29,7 +30,7 @@ struct redshift_marker {
     /* the batch's records that Redshift rejected, as " OFFSET.SUB " each */
     char rejected[REJECTED_LIST_SIZE];
     char scales[REJECTED_LIST_SIZE]; /* those that have refused records (redshift_decimals.h) */
-    /* Unless `loaded` is set: the latest batch, which a restore may have put ahead of this one. */
+    /* The latest batch, which a restore may have put ahead of this one. */
     struct delivery_progress progress;
     char progress_rejected[REJECTED_LIST_SIZE];
 };
@@ -47,6 +48,8 @@ struct redshift_load {
     char run_shard[MARKER_KEY_SIZE];
     char planned[24], upto[24], saved_upto[24];
     struct redshift_marker marker;
+    struct receipts receipts;
+    struct delivery_progress committed;        /* the marker's progress after the load */
     size_t rejected[REJECTED_MAX], n_rejected; /* indexes of records */
     /* the staged object, and for each record the number of its last line there; 0: not staged */
     char *staged_key;
@@ -106,10 +109,11 @@ static bool read_progress(struct redshift_load *l, struct redshift_marker *m)
     return rows != NULL;
 }
 
-/* Returns true if the record was loaded before a restore moved the checkpoint back. */
+/* Returns true if the record was loaded before a restore moved the checkpoint back, or by another
+ * worker's repair. */
 static bool was_loaded_earlier(const struct redshift_load *l, size_t i, const char *position)
 {
-    return l->b->planned_ms > l->marker.progress.planned_ms &&
+    return (l->b->planned_ms > l->marker.progress.planned_ms || l->b->repaired != NULL) &&
            progress_covers(&l->marker.progress, l->b, i) &&
            strstr(l->marker.progress_rejected, position) == NULL;
 }
@@ -136,7 +140,30 @@ static bool read_marker(struct redshift_load *l, struct redshift_marker *m)
         }
     }
     PQclear(rows);
-    return rows != NULL && (m->loaded || read_progress(l, m));
+    return rows != NULL && read_progress(l, m);
+}
+
+static void format_marker_keys(struct redshift_load *l, const struct sink_batch *b,
+                               uint64_t created_s, uint32_t shard)
+{
+    snprintf(l->delivery, MARKER_KEY_SIZE, "%.128s %s", b->job, l->r->job_id);
+    snprintf(l->shard, MARKER_KEY_SIZE, "%.128s %llu %u", b->stream, (unsigned long long)created_s,
+             shard);
+    snprintf(l->rejected_shard, MARKER_KEY_SIZE, "%.200s rejected", l->shard);
+    snprintf(l->scales_shard, MARKER_KEY_SIZE, "%.200s scales", l->shard);
+    snprintf(l->run_shard, MARKER_KEY_SIZE, "%.200s run", l->shard);
+}
+
+/* A load would move the marker past lost records. Other shards need not precede this one. */
+static bool check_receipt(struct redshift_load *l, const struct delivery_progress *marker)
+{
+    for (struct receipt *r = l->receipts.v; r < l->receipts.v + l->receipts.n; r++) {
+        if (r->shard == l->b->shard && r->created_s == l->b->created_s) {
+            receipt_set_found(r, l->r->destination, marker);
+        }
+    }
+    return receipts_check_batch(&l->receipts, l->b, marker) ||
+           database_fail(&l->u, "55000", RECEIPTS_LOST_FORMAT, l->r->table);
 }
 
 static bool replace_marker_row(struct redshift_load *l, const char *shard, const char *object)
@@ -186,9 +213,11 @@ static bool save_marker(struct redshift_load *l)
 {
     char position[POSITION_SIZE], list[REJECTED_LIST_SIZE] = "";
     memcpy(l->saved_upto, l->upto, sizeof l->upto);
+    l->committed = l->marker.progress;
     if (!l->marker.loaded) {
         const struct delivery_progress next = progress_advance(&l->marker.progress, l->b, false);
         char run[PROGRESS_TEXT_SIZE], run_row[POSITION_SIZE + PROGRESS_TEXT_SIZE];
+        l->committed = next;
         progress_format_run(&next, run);
         snprintf(run_row, sizeof run_row, "%u%s", next.upto.sub, run);
         snprintf(l->saved_upto, sizeof l->saved_upto, "%llu", (unsigned long long)next.upto.offset);
@@ -518,6 +547,11 @@ static enum redshift_step load_records(struct redshift_load *l)
     if (skipped > 0) {
         drop_skipped_records(l, skipped);
     }
+    char err[ERR_MAX];
+    if (!receipt_save_batch(l->r->job, l->r->destination, l->b, &l->committed, err)) {
+        database_fail(u, "58000", "%s", err);
+        return retry_batch(l);
+    }
     return REDSHIFT_DONE;
 }
 
@@ -576,22 +610,18 @@ static bool refuse_inexact_records(struct redshift_load *l)
 static void load_batch(struct redshift_load *l)
 {
     struct sink_batch *b = l->b;
-    snprintf(l->delivery, MARKER_KEY_SIZE, "%.128s %s", b->job, l->r->job_id);
-    snprintf(l->shard, MARKER_KEY_SIZE, "%.128s %llu %u", b->stream,
-             (unsigned long long)b->created_s, b->shard);
-    snprintf(l->rejected_shard, MARKER_KEY_SIZE, "%.200s rejected", l->shard);
-    snprintf(l->scales_shard, MARKER_KEY_SIZE, "%.200s scales", l->shard);
-    snprintf(l->run_shard, MARKER_KEY_SIZE, "%.200s run", l->shard);
+    format_marker_keys(l, b, b->created_s, b->shard);
     snprintf(l->planned, sizeof l->planned, "%llu", (unsigned long long)b->planned_ms);
     snprintf(l->upto, sizeof l->upto, "%llu", (unsigned long long)b->v[b->n - 1].offset);
     if (!marker_execute(&l->u, l->r,
                         "CREATE TABLE IF NOT EXISTS %s (delivery varchar(256), shard varchar(256), "
                         "planned_ms bigint, upto bigint, object varchar(1024))",
                         0, NULL) ||
-        !read_marker(l, &l->marker)) {
+        !read_marker(l, &l->marker) || !check_receipt(l, &l->marker.progress)) {
         retry_batch(l);
         return;
     }
+    receipts_continue_stopped_run(&l->receipts, b, &l->marker.progress);
     /* MAXERROR asks not to stop at a bad record, which a refusal without a failure target would. */
     l->accepts_skips = l->r->skips_errors && b->retries_refused;
     l->splits_documents = l->r->loads_documents && !l->accepts_skips;
@@ -612,6 +642,7 @@ static void load_batch(struct redshift_load *l)
 void redshift_write(void *sink, struct sink_batch *b)
 {
     struct redshift_load l = {.r = sink, .b = b};
+    l.receipts = (struct receipts){.job = l.r->job, .run = b->run};
     struct object_name_input name = {.batch = b, .first = &b->v[0], .oldest_ms = b->v[0].time_ms};
     for (size_t i = 0; i < b->n; i++) {
         name.oldest_ms = min_u64(name.oldest_ms, b->v[i].time_ms);
@@ -620,11 +651,35 @@ void redshift_write(void *sink, struct sink_batch *b)
     l.key = object_names_make_key(l.r->names, &name, err);
     if (l.key == NULL) {
         sink_set_outcome(b, 0, b->n, SINK_RETRY, "Staging", sink_format_message(b, "%s", err));
+    } else if (b->repaired == NULL &&
+               !receipts_load_shard(&l.receipts, b->shard, b->created_s, err)) {
+        sink_set_outcome(b, 0, b->n, SINK_RETRY, "58000", sink_format_message(b, "%s", err));
     } else if (!database_begin(l.r->database, b->cancel, &l.u)) {
         retry_batch(&l);
     } else {
         load_batch(&l);
         database_end(&l.u);
     }
+    receipts_free(&l.receipts);
     free(l.key);
+}
+
+bool redshift_compare_receipts(void *sink, const struct sink_batch *b, struct receipts *all,
+                               char err[ERR_MAX])
+{
+    struct redshift_load l = {.r = sink};
+    if (!database_begin(l.r->database, b->cancel, &l.u)) {
+        return err_fail(err, "%s", l.u.error);
+    }
+    bool ok = true;
+    for (struct receipt *r = all->v; ok && r < all->v + all->n; r++) {
+        struct redshift_marker m = {.loaded = false};
+        format_marker_keys(&l, b, r->created_s, r->shard);
+        /* The database may be from before the first load, which creates the table of markers. */
+        ok = read_progress(&l, &m) || strcmp(l.u.state, "42P01") == 0 ||
+             err_fail(err, "%s", l.u.error);
+        receipt_set_found(r, l.r->destination, &m.progress);
+    }
+    database_end(&l.u);
+    return ok;
 }

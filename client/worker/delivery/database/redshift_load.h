@@ -11,7 +11,9 @@
  * possible.
  *
  * Any number of records may be refused for their decimals. A third row has the scales that refused
- * them, so that a retried batch refuses the same ones even if the table has changed. */
+ * them, so that a retried batch refuses the same ones even if the table has changed.
+ *
+ * No batch is loaded while its shard's marker is behind the receipt (receipts.h). */
 #ifndef SLUICE_DELIVERY_REDSHIFT_LOAD_H
 #define SLUICE_DELIVERY_REDSHIFT_LOAD_H
 
@@ -37,9 +39,13 @@ struct redshift_sink {
     bool rounds_decimals; /* COPY has ROUNDEC, so the user accepts inexact decimals */
     bool skips_errors;    /* COPY has MAXERROR */
     char job_id[33];
+    struct job *job;
+    uint32_t destination; /* as in struct receipt */
 };
 
 /* The sink's write(), for a struct redshift_sink. */
 void redshift_write(void *sink, struct sink_batch *b);
+bool redshift_compare_receipts(void *sink, const struct sink_batch *b, struct receipts *all,
+                               char err[ERR_MAX]);
 
 #endif

@@ -27,7 +27,6 @@
 #include "client/worker/delivery/database/table_truncate.h"
 #include "client/worker/delivery/database/table_types.h"
 #include "proto/base.h"
-#include "proto/crc32c.h"
 #include "proto/message.h"
 #include "proto/util/err.h"
 
@@ -121,8 +120,7 @@ static void *postgres_open(const struct sink_options *o, char err[ERR_MAX])
     p->mode = choose_mode(o->delivery);
     p->mode.source.job = o->job;
     p->mode.source.job_id = p->job_id;
-    p->destination =
-        crc32c(crc32c(0, c->name, strlen(c->name) + 1), table->name, strlen(table->name));
+    p->destination = receipt_hash_destination(c->name, table->name);
     p->settings = message_clone(&table->base);
     *hex_write(p->job_id, o->job_id != NULL ? o->job_id : none, 16) = '\0';
     p->database = database_open_writer(c, err);
@@ -271,19 +269,8 @@ static bool write_batch(struct postgres_call *c, struct database_session *u, str
 static bool save_receipt(const struct postgres_call *c, struct database_session *u,
                          const struct sink_batch *b)
 {
-    const struct receipt r = {.shard = b->shard,
-                              .created_s = b->created_s,
-                              .destination = c->sink->destination,
-                              .committed = c->saved};
     char err[ERR_MAX];
-    if (c->saved.run != b->run) { /* nothing was written, or this worker has missed a reset */
-        return true;
-    }
-    if (b->repaired != NULL) {
-        b->repaired->found = c->saved;
-        return true;
-    }
-    return receipt_save(c->receipts.loaded->job, &r, false, err) ||
+    return receipt_save_batch(c->receipts.loaded->job, c->sink->destination, b, &c->saved, err) ||
            database_fail(u, "58000", "%s", err);
 }
 

@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "client/worker/delivery/database/redshift_load.h"
+#include "client/worker/delivery/receipts.h"
 #include "client/worker/delivery/sink_outcome.h"
 #include "client/worker/s3_connection.h"
 #include "proto/base.h"
@@ -178,6 +179,9 @@ static void *redshift_open(const struct sink_options *o, char err[ERR_MAX])
     }
     r->region = xstrdup(staging->region);
     r->compression = d->objects->compression;
+    r->job = o->job;
+    r->destination =
+        receipt_hash_destination(sink_connection(o, d->connection)->name, d->table->name);
     *hex_write(r->job_id, o->job_id != NULL ? o->job_id : none, 16) = '\0';
     if (!parse_table_name(r, d->table->name)) {
         err_set(err, "invalid table name '%.100s': expected schema.table, quoted as in SQL",
@@ -217,5 +221,7 @@ const struct sink sink_redshift = {.kind = SLUICE__CONNECTION__KIND__REDSHIFT,
                                    .open = redshift_open,
                                    .write = redshift_write,
                                    .close = redshift_close,
+                                   .compare_receipts = redshift_compare_receipts,
+                                   .bills_idle_checks = true,
                                    .test = redshift_test,
                                    .failure = "redshift-failed"};

@@ -166,8 +166,8 @@ bool pg_marker_check_new_table(struct database_session *u, const char *name, con
     bool ok = (!has_written ||
                database_fail(u, "42P01",
                              "there is no table '%.60s', and a new one would lack the rows that "
-                             "were delivered" SINK_RESYNC_ADVICE,
-                             name, b->job));
+                             "were delivered" SINK_ADVICE "%s'",
+                             name, sink_format_resync(b).text));
     PQclear(r);
     return ok;
 }

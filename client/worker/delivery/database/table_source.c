@@ -379,8 +379,8 @@ static bool check_key(struct database_session *u, const struct pg_table *t,
               (PQntuples(r) == 0 ||
                database_fail(u, "23502",
                              "table %s has rows without a " KEY_COLUMN ", which the mirror cannot "
-                             "update" SINK_RESYNC_ADVICE,
-                             t->name, b->job));
+                             "update" SINK_ADVICE "%s'",
+                             t->name, sink_format_resync(b).text));
     PQclear(r);
     strbuf_free(&sql);
     return ok;
@@ -482,8 +482,8 @@ static bool check_extra_field(struct database_session *u, const struct pg_table 
     } else if (!ok) {
         database_fail(u, "42703",
                       "table %s has no column for field %s. To leave fields out, list the others "
-                      "in --columns" SINK_RESYNC_ADVICE,
-                      t->name, field.data, b->job);
+                      "in --columns" SINK_ADVICE "%s'",
+                      t->name, field.data, sink_format_resync(b).text);
     }
     strbuf_free(&field);
     return ok;

@@ -370,6 +370,7 @@ static enum shard_result write_records(struct delivery_shard *s)
                                now(s) - s->retry_from_ms >= d->retry_ms;
         c.batch.is_full = s->is_full;
         c.batch.repaired = d->repaired;
+        c.batch.never_expires = s->ops.never_expires != NULL && s->ops.never_expires(s->ops.user);
         c.batch.omissions = &s->omissions;
         c.batch.wait_max_ms = shard_get_wait_max_ms(s, now(s));
         s->attempts++;

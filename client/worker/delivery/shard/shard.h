@@ -75,6 +75,7 @@ struct delivery_shard_ops {
     uint64_t (*retention_ms)(void *user); /* returns the source stream's retention; 0: unknown */
     /* Returns true if compaction can remove records between two reads. NULL: it cannot. */
     bool (*is_compacted)(void *user);
+    bool (*never_expires)(void *user); /* optional; as in struct sink_batch */
     /* Gets a schema from the registry of `formats`, as job_get_schema() does. */
     enum schema_result (*get_schema)(void *user, const Sluice__RecordFormats *formats, uint32_t id,
                                      Sluice__Schema **out, char err[ERR_MAX]);
