@@ -231,6 +231,23 @@ def test_views():
     put("orders", (1, None))
     expect("direct", select.format("direct"), ["ann|5"])
 
+    # Without its mode, the delivery is as an earlier release stored it.
+    sluice("delivery", "update", "direct", "--mode", "auto")
+    sluice("query", "pause", "direct")  # a running query notices the change only later
+    sluice("query", "resume", "direct")
+    put("orders", (3, None), (4, {"customer": "cy", "region": "eu", "total": 1}))
+
+    def find_advice():
+        status = json.loads(sluice("-o", "json", "query", "describe", "direct"))
+        return status["state"] == "stuck" and status["reason"].partition("empty its destination")[2]
+
+    advice = wait_for("the query stops", 20, find_advice)
+    sql("TRUNCATE direct")
+    for command in re.findall(r"run 'sluice ([^']*)'", advice):
+        sluice(*shlex.split(command))
+    put("orders", (5, {"customer": "cy", "region": "eu", "total": 2}))
+    expect("direct", select.format("direct"), ["cy|3"], seconds=30)
+
     sluice(*"connection create lake --kind iceberg --address http://127.0.0.1:1".split())
     result = run(BUILD / "sluice", *"delivery create lake --from spending --to iceberg:a.b".split())
     check("Iceberg cannot mirror", result.returncode and "--mode append" in result.stderr, result)

@@ -143,6 +143,11 @@ static bool open_engine(struct engine_call *call, const struct wire_head *h)
         bool stream = t->stream[0] != '\0';
         append_line(&r->reply, stream ? "stream " : "delivery ", stream ? t->stream : t->delivery);
     }
+    for (const struct plan_statement *t = p->statements; t < p->statements + p->n_statements; t++) {
+        if (t->result_key != NULL && p->targets[t->into].delivery[0] != '\0') {
+            append_line(&r->reply, "updates ", p->targets[t->into].delivery);
+        }
+    }
     if (s->query->dialect == SLUICE__QUERY__DIALECT__KINESIS) {
         kinesis_list_pumps(s->query, append_pump, &r->reply);
         if (p->caution != NULL) { /* the AWS API has no warnings in its responses */
@@ -461,7 +466,8 @@ static bool continue_edit(struct engine_call *call, const struct wire_head *h)
         return true;
     }
     struct engine_counts counts;
-    bool ok = engine_edit_end(s->edit, &counts, call->err);
+    const struct engine_sink failures = {.output = on_output, .user = r};
+    bool ok = engine_edit_end(s->edit, &failures, &counts, call->err);
     r->reply_head.b = counts.late;
     r->reply_head.c = counts.failed;
     return ok;

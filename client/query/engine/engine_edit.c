@@ -417,18 +417,21 @@ static bool complete_statement(struct engine_edit *x, size_t i, char err[ERR_MAX
            (!s->lists || s->feeds == 0 || output_kept_results(x, i, err));
 }
 
-bool engine_edit_end(struct engine_edit *x, struct engine_counts *counts, char err[ERR_MAX])
+bool engine_edit_end(struct engine_edit *x, const struct engine_sink *failures,
+                     struct engine_counts *counts, char err[ERR_MAX])
 {
     bool ok = true;
     for (uint32_t i = 0; i < x->next->partitions && ok; i++) {
         ok = (x->partitions[i].next != NULL) == (x->partitions[i].kept != NULL) ||
              err_fail(err, "partition %u has not begun the edit", i);
     }
+    x->failures = failures;
     for (uint32_t step = 1; x->plan->rebuilds && step <= engine_count_steps(x->next); step++) {
         for (size_t i = 0; i < x->plan->n_statements && ok; i++) {
             ok = x->next->statements[i].step != step || complete_statement(x, i, err);
         }
     }
+    x->failures = NULL;
     for (uint32_t i = 0; i < x->next->partitions && ok; i++) {
         if (x->partitions[i].next != NULL) {
             edit_install_state(x, i);

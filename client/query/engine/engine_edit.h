@@ -62,8 +62,10 @@ bool engine_edit_begin(struct engine_edit *x, const uint64_t *horizons_ms, char 
 uint64_t engine_edit_get_first_ms(const struct engine_edit *x);
 /* Returns a bit for each of Query.inputs whose failed records step 3 adds to the results. */
 uint64_t engine_edit_get_retried_inputs(const struct engine_edit *x);
-/* Sets `counts` to the late and failed records of the whole rebuild. */
-bool engine_edit_end(struct engine_edit *x, struct engine_counts *counts, char err[ERR_MAX]);
+/* Sets `counts` to the late and failed records of the whole rebuild. `failures` gets those of this
+ * call, as in engine_edit_run(). */
+bool engine_edit_end(struct engine_edit *x, const struct engine_sink *failures,
+                     struct engine_counts *counts, char err[ERR_MAX]);
 /* Returns a new array with the names of plan_incomplete.h, after step 4. `lacking_inputs` has a bit
  * for each of Query.inputs of which step 3 could not read all records. A second line of
  * `previous_names` has those of the snapshot. */

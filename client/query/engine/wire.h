@@ -20,6 +20,7 @@
  *               source stream that must be read from its oldest record. A last line "event-time"
  *               means that a statement takes its time from a column. For the Kinesis dialect,
  *               "pump LINE NAME" follows the targets for each pump.
+ *               "updates NAME" stands for a delivery that gets an updating result.
  *               "steps" and "ticks" stand for engine_has_steps() and engine_needs_ticks().
  *               "warning TEXT" is for the status, and "caution TEXT" for the log.
  * WIRE_TASK     The body is a struct wire_task, followed by the stream's name.
@@ -48,7 +49,7 @@
  *               see engine_edit_set_snapshot(). An empty body means that there is none.
  * WIRE_EDIT_BEGIN  The body has a uint64_t for each of Query.inputs: see engine_edit_begin().
  *                  The reply has a: engine_edit_get_first_ms(), b: the retried inputs.
- * WIRE_EDIT_END    The reply has b: late, c: failed.
+ * WIRE_EDIT_END    The reply has b: late, c: failed, and failures as the outputs of WIRE_RUN.
  * WIRE_EDIT_INCOMPLETE  a and the body are passed to engine_edit_list_incomplete(). The reply
  *               has the names in double quotes, separated by ", ", and in a, a bit for each input
  *               that was read for more than new aggregates and columns.

@@ -328,13 +328,14 @@ static uint64_t get_reply_bytes_max(const struct query_engine *e)
            (e->o.grows ? min_u64(e->o.memory_max, 2 * e->memory_bytes) : e->o.memory_max);
 }
 
-/* Appends the next message of the reply to WIRE_RUN. out->head becomes its head, with the sums of
+/* Appends the next message of a reply with outputs. out->head becomes its head, with the sums of
  * `n` and `len`. */
-static bool read_run_message(struct query_call *c, struct query_reply *out, char err[ERR_MAX])
+static bool read_run_message(struct query_call *c, uint32_t kind, struct query_reply *out,
+                             char err[ERR_MAX])
 {
     struct wire_head head;
     size_t at = out->head.len;
-    if (!query_pipe_await_reply(c, WIRE_RUN, &head, err)) {
+    if (!query_pipe_await_reply(c, kind, &head, err)) {
         return false;
     }
     uint64_t bytes_max = get_reply_bytes_max(c->engine);
@@ -351,6 +352,22 @@ static bool read_run_message(struct query_call *c, struct query_reply *out, char
     return query_pipe_get(c, out->body + at, head.len - at);
 }
 
+static bool read_outputs(struct query_call *c, uint32_t kind, struct query_reply *out,
+                         char err[ERR_MAX])
+{
+    struct query_engine *e = c->engine;
+    bool ok = read_run_message(c, kind, out, err);
+    e->partial_replies++;
+    while (ok && (out->head.flags & WIRE_MORE) != 0) {
+        ok = read_run_message(c, kind, out, err);
+    }
+    e->partial_replies--;
+    if (!ok) {
+        query_reply_free(e, out);
+    }
+    return ok;
+}
+
 bool query_task_run(struct query_engine *e, const struct query_task *t,
                     const struct query_input *in, struct query_reply *out, char err[ERR_MAX])
 {
@@ -360,15 +377,7 @@ bool query_task_run(struct query_engine *e, const struct query_task *t,
         return false;
     }
     e->opened |= 1U << call.thread & ~1U;
-    bool ok = put_input(&call, t->number, in) && read_run_message(&call, out, err);
-    e->partial_replies++;
-    while (ok && (out->head.flags & WIRE_MORE) != 0) {
-        ok = read_run_message(&call, out, err);
-    }
-    e->partial_replies--;
-    if (!ok) {
-        query_reply_free(e, out);
-    }
+    bool ok = put_input(&call, t->number, in) && read_outputs(&call, WIRE_RUN, out, err);
     return finish_call(&call, ok, err);
 }
 
@@ -546,12 +555,19 @@ bool query_edit_begin(struct query_engine *e, const uint64_t *horizons_ms,
     return ok;
 }
 
-bool query_edit_end(struct query_engine *e, uint64_t *rejected, char err[ERR_MAX])
+bool query_edit_end(struct query_engine *e, uint64_t *rejected, struct query_reply *failures,
+                    char err[ERR_MAX])
 {
     struct wire_head head = {.kind = WIRE_EDIT_END};
-    bool ok = call_engine(e, NULL, &head, NULL, err);
-    *rejected = head.b + head.c;
-    return ok;
+    struct query_call call;
+    *failures = (struct query_reply){.body = NULL};
+    if (!task_begin(e, NULL, &call, err)) {
+        return false;
+    }
+    bool ok =
+        query_pipe_begin_request(&call, &head) && read_outputs(&call, head.kind, failures, err);
+    *rejected = failures->head.b + failures->head.c;
+    return finish_call(&call, ok, err);
 }
 
 char *query_edit_list_incomplete(struct query_engine *e, const char *previous, uint64_t *inputs,

@@ -149,8 +149,10 @@ struct query_edit_needs { /* the reply to WIRE_EDIT_BEGIN */
 };
 bool query_edit_begin(struct query_engine *e, const uint64_t *horizons_ms,
                       struct query_edit_needs *out, char err[ERR_MAX]);
-/* Sets *rejected to the number of late and failed records. */
-bool query_edit_end(struct query_engine *e, uint64_t *rejected, char err[ERR_MAX]);
+/* Sets *rejected to the number of late and failed records. `failures` gets those of this call, and
+ * is freed with query_reply_free(). */
+bool query_edit_end(struct query_engine *e, uint64_t *rejected, struct query_reply *failures,
+                    char err[ERR_MAX]);
 /* See WIRE_EDIT_INCOMPLETE; *inputs is its `a` in both directions. Returns the names, which the
  * caller frees, or NULL. */
 char *query_edit_list_incomplete(struct query_engine *e, const char *previous, uint64_t *inputs,

@@ -38,17 +38,20 @@ static bool has_flag(const struct rebuild_attempt *a, enum wire_edit_flag flag)
     return (a->rebuild->update->edit.flags & flag) != 0;
 }
 
+/* Like check_engine(), for a call with a reply. Keeps the failures in that, and frees it. */
+static bool finish_reply(struct query_rebuild *b, bool ok, struct query_reply *reply)
+{
+    bool is_written = !ok || rebuild_write_dead_letters(b, reply);
+    query_reply_free(b->run->engine, reply);
+    b->write_failed |= !is_written;
+    return is_written && check_engine(b, ok);
+}
+
 bool rebuild_run_task(struct query_rebuild *b, const struct query_task *t,
                       const struct query_input *in)
 {
     struct query_reply reply;
-    bool ok = query_task_run(b->run->engine, t, in, &reply, b->err);
-    bool is_written = !ok || rebuild_write_dead_letters(b, &reply);
-    if (ok) {
-        query_reply_free(b->run->engine, &reply);
-    }
-    b->write_failed |= !is_written;
-    return is_written && check_engine(b, ok);
+    return finish_reply(b, query_task_run(b->run->engine, t, in, &reply, b->err), &reply);
 }
 
 bool rebuild_run_source(struct query_rebuild *b, const char *stream, uint32_t shard,
@@ -73,10 +76,7 @@ bool rebuild_run_source(struct query_rebuild *b, const char *stream, uint32_t sh
         }
     }
     b->err[0] = '\0';
-    bool is_written = rebuild_write_dead_letters(b, &reply);
-    query_reply_free(b->run->engine, &reply);
-    b->write_failed |= !is_written;
-    return is_written && rebuild_report(b);
+    return finish_reply(b, true, &reply);
 }
 
 /* ---- the previous state ---- */
@@ -220,8 +220,9 @@ static bool convert_partitions(struct rebuild_attempt *a)
         query_task_close(engine, &a->previous[i]);
         query_task_close(engine, &a->snapshot[i]);
     }
+    struct query_reply failures;
     ok = ok && (a->history == NULL || history_replay(a->history)) &&
-         check_engine(b, query_edit_end(engine, &a->rejected, b->err));
+         finish_reply(b, query_edit_end(engine, &a->rejected, &failures, b->err), &failures);
     for (uint32_t i = a->first; i < a->end && ok; i++) {
         ok = save_partition(a, i);
     }

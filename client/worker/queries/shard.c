@@ -11,6 +11,7 @@
 #include "client/common/source_times.h"
 #include "client/consumer/consumer_host.h"
 #include "client/formats/formats.h"
+#include "client/worker/queries/delivery_modes.h"
 #include "client/worker/queries/backlog.h"
 #include "client/worker/queries/decoding.h"
 #include "client/worker/queries/query.h"
@@ -458,7 +459,8 @@ static int process_checked(struct query_shard *h, const struct sluice_consumer_r
                                        .is_resync = true};
     char err[ERR_MAX];
     query_widening_poll(h->run->sources);
-    if (!query_source_check_batch(&h->reader, h->run->sources, h->consumer->stream, &start, r,
+    if (!query_check_delivery_modes(h->run, err) ||
+        !query_source_check_batch(&h->reader, h->run->sources, h->consumer->stream, &start, r,
                                   err)) {
         report_state(h, SLUICE__JOB_STATE__STATE__STUCK, err);
         return SLUICE_CONSUMER_AGAIN;
