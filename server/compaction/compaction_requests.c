@@ -3,6 +3,7 @@
 #include "proto/unpack.h"
 #include "server/compaction/compactor_impl.h"
 #include "server/shard/shard_trim.h"
+#include "server/tiering/shard/tier_guard.h"
 
 enum { RETRY_AFTER_MS = 50, TRIM_WAIT_MS = 7000, TRIMS_MAX = 1024, NS_PER_MS = 1000000 };
 
@@ -161,7 +162,9 @@ static void on_copy_leader_confirmed(struct group_fresh *fresh, int status)
     } else if (partition % c->stride != c->shard) {
         reply_for_other_partition(c, r);
     } else if (r->kind == FRAME_COMPACTION_TRIM) {
-        trim_copy(c, r);
+        if (!tier_refuses_copy_trim(r->shard_at, r)) {
+            trim_copy(c, r);
+        }
     } else {
         send_reply(c, r, copy_manifest_partition(&c->manifest, partition / c->stride));
     }
@@ -210,6 +213,7 @@ void request_compaction(struct request *r, const struct frame *f)
         r->u.compaction.group = m->group;
         r->u.compaction.time_ms = m->time_ms;
         r->u.compaction.claim_bytes = m->claim_bytes;
+        r->u.compaction.force = m->force;
     }
     sluice__compaction__free_unpacked(m, NULL);
     if (ok) {

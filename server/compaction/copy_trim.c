@@ -40,6 +40,7 @@ bool copy_trim_start(struct shard *s, uint64_t offset, copy_trim_cb cb, void *us
     m.group = copy->group;
     m.partition = source->partition;
     m.offset = source->base + offset;
+    m.force = true; /* the shard's trim has passed the check of the backup */
     const struct front_shard_request request = {.kind = FRAME_COMPACTION_TRIM, .message = &m.base};
     shard_pin(s);
     partition_link_send(&x->link, &request, on_copy_trim_result);

@@ -321,7 +321,7 @@ static void lead_update(struct call *call)
         code = code == SLUICE_E_OK ? key_moves_check_update(call, m, s) : code;
         if (code != SLUICE_E_OK) {
             call_error(call, code, call->reason);
-        } else if (!store_guard_holds_retention(call, s, &e)) {
+        } else if (!store_guard_holds_retention(call, s, &e, m->force)) {
             if (e.reset_peak) {
                 scaling_reset_meter(c, s);
             }
@@ -387,7 +387,8 @@ static void lead_delete(struct call *call)
         call_error(call, SLUICE_E_NOT_FOUND, NULL);
     } else if (refusal != NULL) {
         call_error(call, SLUICE_E_REFUSED, refusal);
-    } else {
+    } else if (!store_guard_holds_deleting_call(call, s,
+                                                store_guard_choose(m->force, m->await_backup))) {
         /* Below level 2 there are no consumers. */
         bool keep = m->keep_if_consumers && controller_machine_level(c->machine) > FEATURE_LEVEL_FIRST;
         struct controller_entry e = {.kind = keep ? CONTROLLER_STREAM_DROP : CONTROLLER_STREAM_DELETE};

@@ -45,6 +45,7 @@ void request_stream_trim(struct request *r, const struct frame *f)
         r->u.cut.group = m->group;
         r->u.cut.to_end = m->to_end;
         r->u.cut.compacted = m->compacted;
+        r->u.cut.force = m->force;
     }
     sluice__stream_trim__free_unpacked(m, NULL);
     if (ok) {

@@ -101,6 +101,7 @@ void kinesis_DeleteStream(struct call *c)
     Sluice__StreamDelete m = SLUICE__STREAM_DELETE__INIT;
     m.name = (char *)s->name;
     m.keep_if_consumers = !enforced; /* one may be registered meanwhile */
+    m.await_backup = true;
     call_native(c, FRAME_STREAM_DELETE, &m.base, deleted);
 }
 

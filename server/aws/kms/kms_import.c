@@ -340,6 +340,7 @@ void kms_DeleteImportedKeyMaterial(struct call *c)
     const struct cluster_key *key = external_key(c);
     Sluice__KeyChange m = SLUICE__KEY_CHANGE__INIT;
     m.kind = SLUICE__KEY_CHANGE__KIND__DROP_MATERIAL;
+    m.force = true; /* as in KMS */
     if (key != NULL) {
         kms_change(c, &m, key, kms_changed_key);
     }

@@ -197,6 +197,7 @@ void kms_ScheduleKeyDeletion(struct call *c)
     const struct cluster_key *key = kms_customer_key(c);
     Sluice__KeyChange m = SLUICE__KEY_CHANGE__INIT;
     m.kind = SLUICE__KEY_CHANGE__KIND__SCHEDULE_DELETION;
+    m.force = true; /* as in KMS */
     m.days = (uint32_t)days;
     if (key != NULL) {
         kms_change(c, &m, key, scheduled);

@@ -40,6 +40,7 @@ static void send_change(struct logs_request *q, Sluice__LogGroupChange__Change c
     group.name = q->group;
     group.tags = list;
     m.change = change;
+    m.await_backup = change == CHANGE(DELETE);
     m.group = &group;
     m.untag = untag;
     call_native(q->call, FRAME_LOG_GROUP_CHANGE, &m.base, on_change_applied);

@@ -540,6 +540,10 @@ static int add_policy_version(struct change *x, const struct access_object *befo
 static int change_policy(struct change *x, const struct access_object *before)
 {
     const Sluice__AccessChange *m = x->m;
+    if (m->kind == KIND(POLICY_SET) && m->if_absent && before != NULL) {
+        return err_code(SLUICE_E_EXISTS, x->why,
+                        "policy %s already exists: edit it, or choose another name", m->policy);
+    }
     if (m->kind == KIND(POLICY_SET)) {
         char err[256];
         const struct settings *s = x->c->settings;

@@ -31,6 +31,7 @@
 #include "server/keys/environment.h"
 #include "server/keys/keys.h"
 #include "server/keys/query_tables.h"
+#include "server/state/map/map_view.h"
 #include "server/state/map_resource.h"
 #include "server/lane/lane.h"
 #include "server/lane/presence.h"
@@ -653,9 +654,15 @@ static void propose_change(struct job_change *x)
     }
 }
 
-/* Returns true if the change discards direct puts, and must wait until the backup has them. */
+/* Returns true if the change discards direct puts or a view's table, and must wait until the backup
+ * has them, or was refused because it cannot get them. */
 static bool awaits_point(struct call *call, const Sluice__JobChange *m)
 {
+    if (m->job->kind == SLUICE__JOB_KIND__QUERY && m->change == CHANGE(DELETE)) {
+        const struct map_stream *table = cluster_map_stream(call->c->map, m->account, m->job->name);
+        return map_stream_is_owned_view(table) &&
+               store_guard_holds_deleting_call(call, table, store_guard_choose(m->force, false));
+    }
     if (m->job->kind != SLUICE__JOB_KIND__DELIVERY ||
         (m->change != CHANGE(SKIP) && !(m->change == CHANGE(DELETE) && m->force))) {
         return false;

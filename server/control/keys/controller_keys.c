@@ -2,6 +2,7 @@
 #include "server/control/keys/keys.h"
 #include "server/access/key_rights.h"
 #include "server/control/streams/streams.h"
+#include "proto/internal_stream.h"
 #include "proto/unpack.h"
 #include "proto/util/err.h"
 
@@ -351,6 +352,34 @@ static bool too_much(const struct controller *c, const Sluice__KeyChange *m, enu
            bytes > reserve_limit(KEY_TEXTS_MAX / 4 * 3, tier);
 }
 
+/* Refuses to destroy the key of a stream without `force`. Returns 0, or REFUSED and sets *err. */
+static int check_key_unused(struct call *call, const Sluice__KeyChange *m, const uint8_t key[16],
+                            const char **err)
+{
+    const struct cluster_map *map = call->c->map;
+    if (m->force || map->level < FEATURE_LEVEL_SAFE_DEFAULTS ||
+        (m->kind != SLUICE__KEY_CHANGE__KIND__SCHEDULE_DELETION &&
+         m->kind != SLUICE__KEY_CHANGE__KIND__DROP_MATERIAL)) {
+        return SLUICE_E_OK;
+    }
+    for (unsigned i = 0; i < map->n_streams; i++) {
+        const struct map_stream *s = cluster_map_at(map, i);
+        if (s->status != STREAM_DELETING && memcmp(s->key, key, sizeof s->key) == 0) {
+            const struct rights rights = call_rights(call);
+            char title[STREAM_TITLE_MAX];
+            bool is_visible =
+                rights_on_stream(&rights, &call->caller, "kinesis:DescribeStreamSummary", s, NULL);
+            err_set(call->reason,
+                    "the key was not changed, because it encrypts %.200s, whose records would "
+                    "become unreadable. Delete that first, or use --force",
+                    is_visible ? stream_title(s->name, title) : "a stream");
+            *err = call->reason;
+            return call_set_reason(call, SLUICE_REASON_LOSS);
+        }
+    }
+    return SLUICE_E_OK;
+}
+
 void lead_keys(struct call *call)
 {
     struct controller *c = call->c;
@@ -379,6 +408,7 @@ void lead_keys(struct call *call)
         memcpy(e.request_id, m->request_id.data, 16);
         code = complete(c, m, &e.keys, &why);
         code = code == SLUICE_E_OK ? judge(call, m, &e.keys, &why) : code;
+        code = code == SLUICE_E_OK ? check_key_unused(call, m, e.keys.key, &why) : code;
         if (code == SLUICE_E_OK) {
             call_propose(call, &e, keys_applied);
         } else if (code == SLUICE_E_CONFLICT) {

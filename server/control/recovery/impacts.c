@@ -295,7 +295,7 @@ static void add_jobs(struct impact_list *l)
 
 /* ---- other owners ---- */
 
-#define RESET_GROUP "sluice group reset GROUP --stream STREAM --start TIME"
+#define RESET_GROUP "sluice group reset GROUP --create --stream STREAM --start TIME"
 
 static void add_owner(struct impact_list *l, const struct lossy_stream *s)
 {

@@ -171,7 +171,11 @@ static void propose_change(struct call *call, const Sluice__LogGroupChange *m,
             untags[e.n_untags] = (struct map_tag){m->untag[e.n_untags], (char *)""};
         }
     }
-    if (!store_guard_holds_retention(call, group, &e)) {
+    bool held = m->change == CHANGE(DELETE)
+                    ? store_guard_holds_deleting_call(call, group,
+                                                      store_guard_choose(m->force, m->await_backup))
+                    : store_guard_holds_retention(call, group, &e, m->force);
+    if (!held) {
         call_propose(call, &e, on_group_changed);
     }
     free(e.tags);
@@ -235,6 +239,10 @@ void lead_log_group_change(struct call *call)
     if (memcmp(call->stream_id, none, sizeof none) != 0 ||
         (controller_machine_known_request(call->c->machine, m->request_id.data, &known) &&
          known.code == 0)) {
+        reply_when_settled(call, events, index);
+    } else if (m->change == CHANGE(DELETE) && m->force && events != NULL &&
+               events->status == STREAM_DELETING) { /* it may be waiting for the backup */
+        store_guard_holds_deleting_call(call, events, UNSAVED_DISCARD);
         reply_when_settled(call, events, index);
     } else if (m->change != CHANGE(CREATE)) {
         change_group(call, m);

@@ -16,6 +16,7 @@ static void delete_resolved_topic(struct admin_item *item)
     struct kafka_delete_topics_response *response = item->call->response;
     Sluice__StreamDelete m = SLUICE__STREAM_DELETE__INIT;
     m.name = (char *)item->topic.stream->name;
+    m.await_backup = true;
     m.stream_id = (ProtobufCBinaryData){sizeof item->topic.id, item->topic.id};
     response->responses[item->index].name = kafka_call_strdup(item->call, m.name);
     kafka_call_control(item->call, FRAME_STREAM_DELETE, &m.base, admin_item_control_done, item);
@@ -35,6 +36,7 @@ static void delete_topic(struct admin_item *item)
     } else {
         Sluice__StreamDelete m = SLUICE__STREAM_DELETE__INIT;
         m.name = (char *)name;
+        m.await_backup = true;
         kafka_call_control(item->call, FRAME_STREAM_DELETE, &m.base, admin_item_control_done, item);
     }
 }

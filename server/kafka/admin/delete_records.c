@@ -63,7 +63,9 @@ static bool finish_trim(struct admin_item *item, const struct front_shard_result
 {
     int code = r->code;
     item->shard_call = NULL;
-    if (code == SLUICE_E_REFUSED) {
+    if (code == SLUICE_E_REFUSED && r->reason == SLUICE_REASON_LOSS) {
+        admin_item_finish(item, KAFKA_E_REQUEST_TIMED_OUT, NULL); /* a later retry can succeed */
+    } else if (code == SLUICE_E_REFUSED) {
         admin_item_finish(item, KAFKA_E_POLICY_VIOLATION, NULL);
     } else if (code != 0) {
         admin_item_finish(item, kafka_shard_error(code, r->unknown), NULL);

@@ -296,13 +296,22 @@ static void reset_streams(struct kafka_group_change *c, char *const *names, size
     find_next_offset(c);
 }
 
+static void fail_missing_group(struct kafka_group_change *c)
+{
+    static const char advice[] = KAFKA_NO_SUCH_GROUP ": check its name, or use --create";
+    bool can_create = c->message->stream[0] != '\0';
+    fail_change(c, SLUICE_E_NOT_FOUND, can_create ? advice : KAFKA_NO_SUCH_GROUP);
+}
+
 static void on_described(struct kafka_group_exchange *x, int code)
 {
     struct kafka_group_change *c = container_of(x, struct kafka_group_change, exchange);
     if (code != 0) {
         fail_change(c, code, x->error);
     } else if (x->groups->n_groups == 0) {
-        fail_change(c, SLUICE_E_NOT_FOUND, KAFKA_NO_SUCH_GROUP);
+        fail_missing_group(c);
+    } else if (c->message->stream[0] != '\0') {
+        reset_streams(c, &c->message->stream, 1);
     } else if (x->groups->groups[0]->n_streams == 0) {
         fail_change(c, SLUICE_E_INVALID,
                     "the group has no offsets in a stream that the caller may read: name a stream");
@@ -340,6 +349,18 @@ static const char *find_invalid_field(const Sluice__KafkaGroupChange *m)
     return valid ? NULL : "a reset needs a start: TRIM_HORIZON, LATEST, AT_TIME or AT_OFFSET";
 }
 
+/* Only a caller who may describe the group can learn that it does not exist. */
+static bool must_find_group(const struct kafka_group_change *c)
+{
+    const struct lane *l = c->request->home;
+    const struct rights rights = lane_rights(l);
+    struct rights_asked asked;
+    char reason[ERR_MAX];
+    return !c->message->create && l->map->level >= FEATURE_LEVEL_SAFE_DEFAULTS &&
+           rights_kafka_group(&rights, c->request->caller, KAFKA_GROUP_DESCRIBE,
+                              c->message->account, c->message->group, &asked, reason) == 0;
+}
+
 static void start_change(struct kafka_group_change *c)
 {
     Sluice__KafkaGroupChange *m = c->message;
@@ -355,10 +376,10 @@ static void start_change(struct kafka_group_change *c)
         .client = front_client_open_for_lane(l, c->request->caller, m->account),
         .slot = kafka_group_slot(m->group),
         .arena = &c->arena};
-    if (m->stream[0] != '\0') {
+    if (m->stream[0] != '\0' && !must_find_group(c)) {
         reset_streams(c, &m->stream, 1);
     } else if (kafka_group_stream(l->map, m->account, c->exchange.slot) == NULL) {
-        fail_change(c, SLUICE_E_NOT_FOUND, KAFKA_NO_SUCH_GROUP);
+        fail_missing_group(c);
     } else if (m->change == SLUICE__KAFKA_GROUP_CHANGE__CHANGE__DELETE) {
         start_delete(c);
     } else {

@@ -10,15 +10,25 @@
 #include "proto/util/array.h"
 #include "server/state/access_state.h"
 
-Sluice__JobInfo *map_view_read_query(const struct cluster_map *m, const char *account,
-                                     const char *name)
+Sluice__JobInfo *map_read_query(const struct cluster_map *m, const char *account, const char *name)
 {
     char full[NAME_MAX_LEN + JOB_FULL_NAME_MAX];
     snprintf(full, sizeof full, "%s:%s", job_noun(SLUICE__JOB_KIND__QUERY), name);
     const struct access_object *o = access_state_find(m->jobs, ACCESS_JOB, account, full);
     Sluice__JobInfo *job =
         o != NULL ? sluice__job_info__unpack(unpack_memory(), o->n, o->body) : NULL;
-    if (job != NULL && (job->table == NULL || job->query == NULL)) {
+    if (job != NULL && job->query == NULL) {
+        sluice__job_info__free_unpacked(job, NULL);
+        return NULL;
+    }
+    return job;
+}
+
+Sluice__JobInfo *map_view_read_query(const struct cluster_map *m, const char *account,
+                                     const char *name)
+{
+    Sluice__JobInfo *job = map_read_query(m, account, name);
+    if (job != NULL && job->table == NULL) {
         sluice__job_info__free_unpacked(job, NULL);
         return NULL;
     }

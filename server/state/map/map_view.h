@@ -20,6 +20,8 @@ static inline bool map_stream_is_owned_view(const struct map_stream *s)
     return s != NULL && s->columns != NULL && s->columns->view_version != 0;
 }
 
+/* Returns the query of this name, or NULL. The caller frees it. Its name and account are empty. */
+Sluice__JobInfo *map_read_query(const struct cluster_map *m, const char *account, const char *name);
 /* Returns the query that owns the table of this name, which need not exist, or NULL. The caller
  * frees it. Its name and account are empty. */
 Sluice__JobInfo *map_view_read_query(const struct cluster_map *m, const char *account,

@@ -11,6 +11,7 @@
 #include "server/lane/lane.h"
 #include "server/state/map/map_compaction.h"
 #include "server/state/map/map_internal.h"
+#include "server/tiering/store/point_request.h"
 
 enum {
     LEADERLESS_WAIT_MS = 8000,
@@ -23,6 +24,9 @@ struct guard_deletion {
     struct guard_demand demand;
     uint64_t since_ms; /* by the log's time */
     uint64_t led_ms;   /* when each shard that the backup lacks last had a leader */
+    bool began;        /* the stream is DELETING, and the fields above are set */
+    bool forced;       /* it may lose the records that the backup cannot get */
+    bool stalled;      /* it is not forced, and the backup cannot get them now */
     bool released;
 };
 
@@ -94,7 +98,7 @@ static struct deletion_survey survey_stream(const struct controller *c, const st
     return v;
 }
 
-/* Returns why the deletion waits no longer, or NULL. */
+/* Returns why a forced deletion waits no longer, or NULL. */
 static const char *find_timeout(struct controller *c, const struct guard_deletion *d)
 {
     uint64_t now = controller_now(c), waited_ms = now - d->demand.began_ms;
@@ -130,17 +134,23 @@ static void report_missed(struct controller *c, const struct map_stream *s,
     g->missed_until_ms = controller_now(c) + NOTE_MS;
 }
 
+static struct guard_deletion *find_deletion(const struct controller *c, const struct map_stream *s)
+{
+    return id_table_get(&c->store->guard->deletions, s->shards[0].group);
+}
+
 static struct guard_deletion *open_deletion(struct controller *c, const struct map_stream *s)
 {
-    struct id_table *deletions = &c->store->guard->deletions;
-    struct guard_deletion *d = id_table_get(deletions, s->shards[0].group);
+    struct guard_deletion *d = find_deletion(c, s);
     if (d == NULL) {
-        uint64_t now = controller_now(c);
-        d = xmalloc(sizeof *d);
-        *d = (struct guard_deletion){.demand = {.reason = BACKUP_BEFORE_DELETE, .began_ms = now},
-                                     .since_ms = store_round_time(c),
-                                     .led_ms = now};
-        id_table_put(deletions, s->shards[0].group, d);
+        d = xcalloc(1, sizeof *d);
+        id_table_put(&c->store->guard->deletions, s->shards[0].group, d);
+    }
+    if (!d->began && s->status == STREAM_DELETING) {
+        d->began = true;
+        d->led_ms = controller_now(c);
+        d->demand = (struct guard_demand){.reason = BACKUP_BEFORE_DELETE, .began_ms = d->led_ms};
+        d->since_ms = store_round_time(c);
     }
     return d;
 }
@@ -154,7 +164,9 @@ static bool must_wait(struct controller *c, const struct map_stream *s, struct g
     /* A shard that has a leader and does not close is as stuck as one without. */
     d->led_ms = v.leaderless + v.open == 0 ? controller_now(c) : d->led_ms;
     const char *reason = find_timeout(c, d);
-    if (reason != NULL) {
+    d->stalled = reason != NULL && !v.has_all_records && !d->forced &&
+                 c->map->level >= FEATURE_LEVEL_SAFE_DEFAULTS;
+    if (reason != NULL && !d->stalled) {
         if (!v.has_all_records) {
             report_missed(c, s, &v, reason);
         }
@@ -167,8 +179,11 @@ static bool must_wait(struct controller *c, const struct map_stream *s, struct g
         return false;
     }
     char title[STREAM_TITLE_MAX];
-    reconciler_note(c, "%s is being deleted: the backup still needs %u of its shards",
-                    stream_title(s->name, title), v.lacking);
+    reconciler_note(c, "%s is being deleted: the backup still needs %u of its shards%s",
+                    stream_title(s->name, title), v.lacking,
+                    d->stalled ? ", and cannot get them now. Repair that, or repeat the deletion "
+                                 "with --force"
+                               : "");
     return true;
 }
 
@@ -185,6 +200,46 @@ bool store_guard_holds_deletion(struct controller *c, const struct map_stream *s
     struct guard_deletion *d = open_deletion(c, stream);
     d->released = d->released || !must_wait(c, stream, d);
     return !d->released;
+}
+
+static void refuse_stalled(struct call *call, const struct map_stream *s)
+{
+    char err[ERR_MAX], title[STREAM_TITLE_MAX];
+    err_set(err,
+            "%.160s is closed, and will be removed once the backup has its last records, which it "
+            "cannot get now. " POINT_ADVICE,
+            stream_title(s->name, title));
+    call_error(call, call_set_reason(call, SLUICE_REASON_LOSS), err);
+}
+
+bool store_guard_holds_deleting_call(struct call *call, const struct map_stream *stream,
+                                     enum unsaved_records choice)
+{
+    struct controller *c = call->c;
+    if (c->map->level < FEATURE_LEVEL_SAFE_DEFAULTS || !map_stream_is_backed_up_to_end(stream) ||
+        !store_guard_protects(c, stream)) {
+        return false;
+    }
+    if (choice == UNSAVED_DISCARD) {
+        open_deletion(c, stream)->forced = true;
+        return false;
+    }
+    struct guard_deletion *d = find_deletion(c, stream);
+    if (stream->status == STREAM_DELETING) {
+        bool refused = choice == UNSAVED_REFUSE && d != NULL && d->stalled && !d->forced;
+        if (refused) {
+            refuse_stalled(call, stream);
+        }
+        return refused;
+    }
+    if (d != NULL) {
+        d->forced = false; /* that deletion has failed */
+    }
+    /* While the backup works, the round after the shards' end is enough. */
+    bool is_in_doubt = c->store->config.m->paused || c->store->rounds.failures > 0 ||
+                       store_guard_outage(c, &(struct guard_demand){0}) != NULL;
+    return choice == UNSAVED_REFUSE && is_in_doubt &&
+           store_guard_await_point(call, stream, BACKUP_BEFORE_DELETE, true);
 }
 
 void store_deletions_forget(struct controller *c, bool all)

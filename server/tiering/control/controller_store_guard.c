@@ -4,6 +4,7 @@
 
 #include <stdlib.h>
 
+#include "proto/internal_stream.h"
 #include "proto/unpack.h"
 #include "server/state/map/map_compaction.h"
 #include "server/state/map/topic_settings.h"
@@ -28,7 +29,8 @@ struct guard_waiter {
     TAILQ_ENTRY(guard_waiter) next;
     struct call *call;
     struct guard_demand demand;
-    bool whole; /* otherwise only `stream_id` is needed */
+    bool whole;    /* otherwise only `stream_id` is needed */
+    bool required; /* the change is refused if it gets no point */
     uint8_t stream_id[16];
     uint64_t since_ms; /* by store_round_time() */
     bool resumable;    /* its next attempt can be recognized by `key` */
@@ -155,7 +157,7 @@ static uint64_t resume_change(struct controller *c, const uint8_t key[16])
 
 /* `key` is as in struct deferred_change. With NULL, the call needs a round from since_ms on. */
 static void add_waiter(struct call *call, const struct map_stream *stream, const uint8_t *key,
-                       uint64_t since_ms, enum backup_reason reason)
+                       uint64_t since_ms, enum backup_reason reason, bool required)
 {
     struct controller *c = call->c;
     struct store_guard *g = c->store->guard;
@@ -167,6 +169,7 @@ static void add_waiter(struct call *call, const struct map_stream *stream, const
     *w = (struct guard_waiter){.call = call,
                                .demand = {.reason = reason, .began_ms = controller_now(c)},
                                .whole = stream == NULL,
+                               .required = required,
                                .since_ms = key != NULL ? resume_change(c, key) : since_ms,
                                .resumable = key != NULL};
     if (key != NULL) {
@@ -217,6 +220,16 @@ static void refuse_point(struct call *call, const char *reason)
     call_error(call, SLUICE_E_REFUSED, err);
 }
 
+static void refuse_loss(struct call *call, const struct map_stream *stream, const char *reason)
+{
+    char err[ERR_MAX], title[STREAM_TITLE_MAX];
+    err_set(err,
+            "nothing was changed, because the backup may lack the latest records of %.160s: "
+            "%.150s. " POINT_ADVICE,
+            stream_title(stream->name, title), reason);
+    call_error(call, call_set_reason(call, SLUICE_REASON_LOSS), err);
+}
+
 /* `outage` says why no round can be expected. Without it, an unserved call's time is over. */
 static void end_wait(struct controller *c, struct guard_waiter *w, bool served, const char *outage)
 {
@@ -233,6 +246,8 @@ static void end_wait(struct controller *c, struct guard_waiter *w, bool served, 
     if (defers && w->resumable) {
         defer_change(c, w);
     }
+    const struct map_stream *unsaved =
+        w->required && !served ? cluster_map_stream_by_id(c->map, w->stream_id) : NULL;
     struct call *call = remove_waiter(g, w);
     if (call == NULL) {
         return;
@@ -240,6 +255,8 @@ static void end_wait(struct controller *c, struct guard_waiter *w, bool served, 
     if (defers) {
         call_error(call, call_set_reason(call, SLUICE_REASON_POINT_LATE),
                    is_change || is_trim ? POINT_IS_LATE : POINT_IS_RUNNING);
+    } else if (unsaved != NULL) {
+        refuse_loss(call, unsaved, reason);
     } else if (is_change) {
         if (!served) {
             char quoted[ERR_MAX];
@@ -284,25 +301,33 @@ void store_guard_tick(struct controller *c)
     store_deletions_forget(c, false);
 }
 
-static bool hold_call(struct call *call, const struct map_stream *stream, enum backup_reason reason)
+bool store_guard_await_point(struct call *call, const struct map_stream *stream,
+                             enum backup_reason reason, bool required)
 {
     static const uint8_t whole[16];
     struct controller *c = call->c;
     if (c->store->guard->passing == call || c->map->level < FEATURE_LEVEL_POINTS ||
-        !store_guard_protects(c, stream) || c->store->config.m->paused) {
+        !store_guard_protects(c, stream)) {
         return false;
     }
-    add_waiter(call, stream, stream != NULL ? stream->id : whole, 0, reason);
-    return true;
+    required = required && c->map->level >= FEATURE_LEVEL_SAFE_DEFAULTS;
+    if (!c->store->config.m->paused) {
+        add_waiter(call, stream, stream != NULL ? stream->id : whole, 0, reason, required);
+        return true;
+    }
+    if (required) {
+        refuse_loss(call, stream, "the store is paused");
+    }
+    return required;
 }
 
 bool store_guard_holds_call(struct call *call, const struct map_stream *stream)
 {
-    return hold_call(call, stream, BACKUP_BEFORE_RESET);
+    return store_guard_await_point(call, stream, BACKUP_BEFORE_RESET, false);
 }
 
 bool store_guard_holds_retention(struct call *call, const struct map_stream *stream,
-                                 const struct controller_entry *e)
+                                 const struct controller_entry *e, bool force)
 {
     const struct stream_settings *old = &stream->settings;
     struct stream_settings next = *old;
@@ -311,8 +336,17 @@ bool store_guard_holds_retention(struct call *call, const struct map_stream *str
                    (old->retention_bytes == 0 || next.retention_bytes < old->retention_bytes);
     bool new_policy = next.cleanup != old->cleanup ||
                       (e->topic.cleanup != 0 && map_compaction_is_deferred(stream));
-    return (smaller || next.retention_ms < old->retention_ms || new_policy) &&
-           hold_call(call, stream, BACKUP_BEFORE_RETENTION);
+    if ((!smaller && next.retention_ms >= old->retention_ms && !new_policy) ||
+        !store_guard_protects(call->c, stream)) {
+        return false;
+    }
+    /* A period that reaches back to the last round expires only records that the backup has. */
+    uint64_t now_ms = store_round_time(call->c);
+    uint64_t expired_ms = now_ms - min_u64(now_ms, next.retention_ms);
+    bool may_lose =
+        smaller || new_policy ||
+        (stream->created_ms < expired_ms && !store_guard_has_stream(call->c, stream, expired_ms));
+    return store_guard_await_point(call, stream, BACKUP_BEFORE_RETENTION, may_lose && !force);
 }
 
 /* ---- STORE_CHANGE ---- */
@@ -355,7 +389,7 @@ static void lead_point(struct call *call, const Sluice__StoreChange *m)
         const enum backup_reason reason = parse_reason(m->reason);
         bool resumes = !is_dated && reason != BACKUP_BEFORE_TRIM && m->request_id.len == 16;
         add_waiter(call, s, resumes ? m->request_id.data : NULL,
-                   is_dated ? m->at_ms : store_round_time(c), reason);
+                   is_dated ? m->at_ms : store_round_time(c), reason, false);
     }
 }
 

@@ -79,6 +79,10 @@ void store_guard_round_committed(struct controller *c);
 /* Handles STORE_CHANGE if it is POINT, and otherwise returns false. */
 bool store_guard_lead_point(struct call *call);
 
+/* Like store_guard_holds_call(). If `required`, the call is refused when it gets no point. */
+bool store_guard_await_point(struct call *call, const struct map_stream *stream,
+                             enum backup_reason reason, bool required);
+
 /* Returns true if the cluster's backup includes the stream, even while the store is paused. */
 bool store_guard_protects(struct controller *c, const struct map_stream *stream);
 /* Returns true if the shard cannot have records that are only on the nodes. */

@@ -15,6 +15,9 @@
 #include "server/tiering/store/store_config.h"
 
 enum { POLL_MS = 100, LOG_LINES = 10, LOG_PERIOD_MS = 60000 };
+enum { BEHIND_MS = 120000 }; /* two of the longest intervals between rounds */
+
+enum wait_outcome { WAIT_OVER, WAIT_LATE, WAIT_OUTAGE };
 
 struct trim_wait {
     struct shard *shard; /* pinned */
@@ -86,7 +89,33 @@ static bool is_leading(const struct shard *s)
     return s->ready && s->phase == SHARD_RUNNING && !s->lane->stopping;
 }
 
-static void end_trim_wait(struct trim_wait *x, bool is_late)
+static bool must_keep_unsaved(const struct shard *s, bool force)
+{
+    return !force && s->lane->map->level >= FEATURE_LEVEL_SAFE_DEFAULTS && is_backed_up(s);
+}
+
+static void refuse_trim(struct request *r)
+{
+    request_refuse(r, SLUICE_REASON_LOSS, 0,
+                   "the records were not deleted, because the backup lacks some of them, and is "
+                   "paused or failing. " POINT_ADVICE,
+                   0, 0);
+}
+
+bool tier_refuses_copy_trim(struct shard *s, struct request *r)
+{
+    const struct lane *l = s->lane;
+    bool refused =
+        must_keep_unsaved(s, r->u.compaction.force) &&
+        (l->store->config->m->paused || read_progress(l).recovery_ms + BEHIND_MS < shard_time(s)) &&
+        find_saved_end(s) < s->state.next;
+    if (refused) {
+        refuse_trim(r);
+    }
+    return refused;
+}
+
+static void end_trim_wait(struct trim_wait *x, enum wait_outcome outcome)
 {
     if (x->call != NULL) {
         lane_control_forget(x->call);
@@ -94,8 +123,11 @@ static void end_trim_wait(struct trim_wait *x, bool is_late)
     env_timer_close(&x->timer);
     if (!is_leading(x->shard)) {
         shard_not_leader(x->shard, x->request);
-    } else if (is_late && find_saved_end(x->shard) < x->request->u.cut.offset) {
+    } else if (outcome == WAIT_LATE && find_saved_end(x->shard) < x->request->u.cut.offset) {
         request_refuse(x->request, SLUICE_REASON_POINT_LATE, 0, POINT_IS_LATE, 0, 0);
+    } else if (outcome == WAIT_OUTAGE && must_keep_unsaved(x->shard, x->request->u.cut.force) &&
+               find_saved_end(x->shard) < x->request->u.cut.offset) {
+        refuse_trim(x->request);
     } else {
         x->resume(x->shard, x->request);
     }
@@ -116,7 +148,7 @@ static void on_point(void *arg, uint8_t kind, const void *message, size_t len)
         *settled = max_u64(*settled, x->request->u.cut.offset);
     }
     if (!repeat) {
-        end_trim_wait(x, false);
+        end_trim_wait(x, kind == FRAME_ERROR ? WAIT_OUTAGE : WAIT_OVER);
     }
 }
 
@@ -146,7 +178,7 @@ static void poll_trim_wait(struct env_timer *t)
         is_leading(s) ? cluster_map_stream_by_id(s->lane->map, s->state.identity.stream_id) : NULL;
     bool is_guarded = stream != NULL && is_backed_up(s);
     if (!is_guarded || env_now_ms(s->lane->env) >= x->deadline_ms) {
-        end_trim_wait(x, is_guarded);
+        end_trim_wait(x, is_guarded ? WAIT_LATE : WAIT_OVER);
         return;
     }
     if (x->call == NULL) {

@@ -18,10 +18,15 @@ static inline bool shard_shows_closed(const struct shard *s)
 bool tier_closes_for_deletion(const struct shard *s, const struct map_shard *m);
 
 /* Returns true if a trim up to r->u.cut.offset has to wait for a restore point. `resume` then gets
- * the request once there is one, or if the store is paused or down. Otherwise the request fails:
- * with BUSY after POINT_WAIT_MS, or because this replica has ceased to lead. */
+ * the request once there is one, or if it has `force` and the store is paused or down. Otherwise
+ * the request fails: with REFUSED in such an outage, with BUSY after POINT_WAIT_MS, or because this
+ * replica has ceased to lead. */
 bool tier_holds_trim(struct shard *s, struct request *r,
                      void (*resume)(struct shard *s, struct request *r));
+
+/* Refuses the trim of a compacted copy, and returns true, if the backup lacks some of the copy's
+ * records and is paused or behind. */
+bool tier_refuses_copy_trim(struct shard *s, struct request *r);
 
 /* Counts and logs the records before `to` that are being removed and are not in the backup. */
 void tier_count_missed(struct shard *s, uint64_t to);
