@@ -29,12 +29,21 @@ static bool has_flag(const struct cli *c, const char *name)
     return cli_has(c, name) && cli_flag(c, name);
 }
 
+bool cli_is_forced(const struct cli *c)
+{
+    return has_flag(c, "force");
+}
+
+static bool has_consent(const struct cli *c)
+{
+    return has_flag(c, "yes") || cli_is_forced(c);
+}
+
 bool cli_may_ask(const struct cli *c)
 {
     pid_t foreground = tcgetpgrp(STDIN_FILENO); /* a background job would be stopped by a read */
     return isatty(STDIN_FILENO) == 1 && isatty(STDERR_FILENO) == 1 &&
-           (foreground <= 0 || foreground == getpgrp()) && !has_flag(c, "yes") &&
-           !has_flag(c, "force");
+           (foreground <= 0 || foreground == getpgrp()) && !has_consent(c);
 }
 
 bool cli_confirm(struct cli *c, const char *question)
@@ -51,6 +60,15 @@ bool cli_confirm(struct cli *c, const char *question)
         fputc('\n', stderr);
     }
     return strcasecmp(answer, "y") == 0 || strcasecmp(answer, "yes") == 0;
+}
+
+int cli_accept_loss(struct cli *c)
+{
+    if (cli_may_ask(c)) {
+        return cli_confirm(c, "Continue?") ? CLI_DONE : cli_error("canceled: nothing was changed");
+    }
+    return has_consent(c) ? CLI_DONE
+                          : cli_error("nothing was changed. To accept this loss, use --yes");
 }
 
 /* ---- the backup ---- */
@@ -175,6 +193,10 @@ int cli_undo_prepare(struct cli *c, struct cli_undo *u, const char *loss)
     int status = deleted != NULL ? stream_stopped_check_deletion(c, deleted, stopped) : CLI_DONE;
     if (status != CLI_DONE) {
         return status;
+    }
+    if (u->needs_yes && loss != NULL && !cli_may_ask(c) && !has_consent(c)) {
+        fprintf(stderr, "%s\n", loss);
+        return cli_accept_loss(c);
     }
     bool unprotected = inspect_backup(c, u);
     u->partial = stopped.count > 0;

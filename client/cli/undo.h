@@ -7,7 +7,9 @@
 #include "proto/util/err.h"
 
 /* clang-format off */
-#define CLI_YES_OPTION {"yes", NULL, "on a terminal, do not ask before deleting records"}
+#define CLI_YES_OPTION {"yes", NULL, "do not ask before deleting records"}
+#define CLI_FORCE_OPTION \
+    {"force", NULL, "do not ask, and delete records even if a paused or failing backup lacks them"}
 /* clang-format on */
 
 enum { CLI_UNDO_URL_SIZE = 1025 };
@@ -17,6 +19,7 @@ struct cli_undo {
     const char *stream; /* NULL if only a restore of the whole cluster undoes the change */
     bool deletion;      /* of `stream`, which the backup may keep without a restore point */
     bool required;      /* without a restore point, only an answer on a terminal allows it */
+    bool needs_yes;     /* the command does not name its loss, so a script needs --yes */
     /* Instead of `stream` and `deletion`, if only a restore of the whole cluster undoes it. */
     const char *deleted_stream;
 
@@ -30,6 +33,11 @@ struct cli_undo {
 
 /* Returns true in the foreground of a terminal, unless the command has --yes or --force. */
 bool cli_may_ask(const struct cli *c);
+/* Returns true if the command has --force, which waives the cluster's check of the backup. */
+bool cli_is_forced(const struct cli *c);
+/* Returns CLI_DONE if the user accepts a loss that was just printed: with --yes or --force, or by
+ * an answer on a terminal. Otherwise it prints an error, and returns the exit status. */
+int cli_accept_loss(struct cli *c);
 /* Asks a question on standard error. Returns true if the answer is "y" or "yes". */
 bool cli_confirm(struct cli *c, const char *question);
 

@@ -1,5 +1,6 @@
 /* sluice key ...: KMS keys of the cluster. */
 #include "client/cli/cli.h"
+#include "client/cli/undo.h"
 
 #include <errno.h>
 #include <stdlib.h>
@@ -176,6 +177,7 @@ static int change_simply(struct cli *c, Sluice__KeyChange__Kind kind, const char
     Sluice__KeyChange m = SLUICE__KEY_CHANGE__INIT;
     m.kind = kind;
     m.key = TEXT(c->words[0]);
+    m.force = cli_is_forced(c);
     return change(c, &m, done);
 }
 
@@ -228,7 +230,7 @@ const struct cli_command cli_key_drop = {"key",
                                          1,
                                          "Delete a key's imported material. The key is unusable "
                                          "until you import the same material again.",
-                                         {{.name = NULL}},
+                                         {{"force", NULL, "even if a stream uses the key"}},
                                          drop};
 
 static int renew(struct cli *c)
@@ -284,6 +286,7 @@ static int delete(struct cli *c)
     m.kind = SLUICE__KEY_CHANGE__KIND__SCHEDULE_DELETION;
     m.key = TEXT(c->words[0]);
     m.days = (uint32_t)days;
+    m.force = cli_is_forced(c);
     char done[64];
     snprintf(done, sizeof done, "scheduled permanent deletion in %u days of", m.days);
     return change(c, &m, done);
@@ -297,7 +300,8 @@ const struct cli_command cli_key_delete = {
     1,
     "Disable a key and schedule its deletion. After the deletion, data encrypted with the key is "
     "permanently unreadable.",
-    {{"days", "N", "waiting period in days, 7 to 30 (default 30)"}},
+    {{"days", "N", "waiting period in days, 7 to 30 (default 30)"},
+     {"force", NULL, "even if a stream uses the key"}},
     delete};
 
 /* An alias may be given without "alias/". */

@@ -360,7 +360,10 @@ const struct cli_command cli_cluster_restore = {
       "use the last restore point at or before this time, such as 2026-01-31T12:00:00Z or "
       "'2h ago'"},
      {"consistent", NULL,
-      "use the newest restore point, up to --at, that has only whole Kafka transactions"},
+      "use the newest restore point, up to --at, that has only whole Kafka transactions. This is "
+      "the default if that is at most two minutes older than the newest"},
+     {"partial-transactions", NULL,
+      "use the newest restore point, up to --at, even if it has parts of Kafka transactions"},
      {"list", NULL, "only list the object store's restore points, up to --at"},
      {"connection", "NAME", "S3 connection by which the nodes reach the object store"},
      {"no-connection", NULL,

@@ -12,6 +12,7 @@
 #include "proto/util/err.h"
 
 enum { LIST_POINTS = 10000, TIMEOUT_MS = 30000 };
+enum { CONSISTENT_GAP_MS = 120000 }; /* what a restore gives up by default for whole transactions */
 
 #define NEEDS_UPGRADE "this cluster has no restore points: upgrade all of its nodes first"
 
@@ -37,6 +38,10 @@ int restore_point_parse(struct cli *c, Sluice__StoreRestore *m)
     if (cli_flag(c, "consistent") && (m->stream[0] != '\0' || cli_flag(c, "list"))) {
         return cli_usage(c, "--consistent restores a cluster, so it excludes --stream and --list");
     }
+    if (cli_flag(c, "partial-transactions") &&
+        (m->stream[0] != '\0' || cli_flag(c, "list") || cli_flag(c, "consistent"))) {
+        return cli_usage(c, "--partial-transactions excludes --consistent, --stream and --list");
+    }
     return CLI_DONE;
 }
 
@@ -53,25 +58,65 @@ int restore_request(struct cli *c, const Sluice__StoreRestore *m, Sluice__StoreR
     return cli_request_while_busy(c, FRAME_STORE_RESTORE, &request.base, &o, reply);
 }
 
-int restore_point_select_consistent(struct cli *c, Sluice__StoreRestore *m, restore_sender *sender)
+/* Selects the newest consistent point, unless it is more than `max_gap_ms` before the newest. */
+static int select_consistent(struct cli *c, Sluice__StoreRestore *m, restore_sender *sender,
+                             uint64_t max_gap_ms)
 {
     Sluice__StoreRestore listing = *m;
     Sluice__StoreRestoreReply *r = NULL;
     listing.dry_run = true;
+    listing.root = (ProtobufCBinaryData){0};
     listing.max_points = LIST_POINTS;
     int status = sender(c, &listing, &r);
     size_t n = status == CLI_DONE ? r->n_points : 0;
+    uint64_t newest_ms = n > 0 ? r->points[n - 1]->time_ms : 0;
     while (n > 0 && !r->points[n - 1]->consistent) {
         n--;
     }
-    if (n > 0) {
-        m->at_ms = r->points[n - 1]->time_ms;
-    } else if (status == CLI_DONE) {
-        status = cli_error("found no consistent restore point: see --list. Points are marked "
-                           "from feature level 16 on");
-    }
+    uint64_t found_ms = n > 0 ? r->points[n - 1]->time_ms : 0;
+    char newest[CALENDAR_TEXT_MAX], found[CALENDAR_TEXT_MAX];
+    calendar_format_iso_ms(newest, newest_ms);
+    calendar_format_iso_ms(found, found_ms);
     cli_free(r);
-    return status;
+    if (status != CLI_DONE) {
+        return status;
+    }
+    if (n == 0) {
+        return cli_error("found no consistent restore point: see --list. Points are marked from "
+                         "feature level 16 on. To accept parts of Kafka transactions, use "
+                         "--partial-transactions");
+    }
+    if (newest_ms - found_ms > max_gap_ms) {
+        return cli_error("nothing was restored, because the restore point of %s can have parts of "
+                         "Kafka transactions, and the last consistent one is of %s. Use "
+                         "--consistent to lose the records in between, or --partial-transactions "
+                         "to keep them",
+                         newest, found);
+    }
+    if (found_ms < newest_ms) {
+        cli_error("note: using the consistent restore point of %s instead of that of %s", found,
+                  newest);
+    }
+    m->at_ms = found_ms;
+    return CLI_DONE;
+}
+
+int restore_point_select(struct cli *c, Sluice__StoreRestore *m, restore_sender *sender)
+{
+    if (cli_flag(c, "consistent")) {
+        return select_consistent(c, m, sender, UINT64_MAX);
+    }
+    if (cli_flag(c, "partial-transactions") || m->as_standby) {
+        return CLI_DONE;
+    }
+    /* Only its contents show whether an unmarked point has transactions at all. */
+    Sluice__StoreRestore dry_run = *m;
+    Sluice__StoreRestoreReply *r = NULL;
+    dry_run.dry_run = true;
+    int status = sender(c, &dry_run, &r);
+    bool is_partial = status == CLI_DONE && r->partial_transactions;
+    cli_free(r);
+    return is_partial ? select_consistent(c, m, sender, CONSISTENT_GAP_MS) : status;
 }
 
 int restore_point_list(struct cli *c, Sluice__StoreRestore *m, restore_sender *sender)

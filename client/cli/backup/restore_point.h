@@ -13,8 +13,9 @@ int restore_request(struct cli *c, const Sluice__StoreRestore *m,
 
 typedef int restore_sender(struct cli *c, const Sluice__StoreRestore *m,
                            Sluice__StoreRestoreReply **reply);
-/* Serves --consistent: sets m->at_ms to the time of the newest consistent point up to it. */
-int restore_point_select_consistent(struct cli *c, Sluice__StoreRestore *m, restore_sender *sender);
+/* For a cluster's restore, which must have its root key: moves m->at_ms back to the newest
+ * consistent point if the requested one can have parts of transactions, or with --consistent. */
+int restore_point_select(struct cli *c, Sluice__StoreRestore *m, restore_sender *sender);
 /* Finds out whether the stream exists. Only with --replace is an unknown answer an error. */
 int restore_find_live_stream(struct cli *c, const char *name, bool *is_live);
 /* Serves --list. */

@@ -33,7 +33,8 @@ bool backup_is_continuous(struct cli *c)
            cli_value(c, "as") != NULL || cli_value(c, "at") != NULL || cli_flag(c, "replace") ||
            cli_flag(c, "list") || cli_flag(c, "read-only") || cli_flag(c, "resume-jobs") ||
            cli_flag(c, "force") || cli_flag(c, "if-unchanged") || cli_flag(c, "consistent") ||
-           cli_value(c, "account") != NULL || cli_value(c, "max-age") != NULL;
+           cli_flag(c, "partial-transactions") || cli_value(c, "account") != NULL ||
+           cli_value(c, "max-age") != NULL;
 }
 
 static int send_restore(struct cli *c, const Sluice__StoreRestore *m, Sluice__StoreRestoreReply **r)
@@ -371,12 +372,10 @@ int backup_restore_continuous(struct cli *c)
     if (status == CLI_DONE && cli_flag(c, "list")) {
         return restore_point_list(c, &m, send_restore);
     }
-    if (status == CLI_DONE && cli_flag(c, "consistent")) {
-        status = restore_point_select_consistent(c, &m, send_restore);
-    }
     if (status == CLI_DONE && m.stream[0] == '\0') {
         status = prepare_root(c, &m, box);
         m.root = (ProtobufCBinaryData){sizeof box, box};
+        status = status == CLI_DONE ? restore_point_select(c, &m, send_restore) : status;
     }
     Sluice__StoreRestoreReply *r = NULL;
     if (status == CLI_DONE) {

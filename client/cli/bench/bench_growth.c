@@ -301,6 +301,7 @@ static int delete_stream(struct growth_bench *g)
 {
     Sluice__StreamDelete m = SLUICE__STREAM_DELETE__INIT;
     m.name = (char *)(uintptr_t)g->b.stream;
+    m.force = true; /* its records are generated */
     Sluice__StreamReply *reply;
     int status = cli_request(g->b.cli, FRAME_STREAM_DELETE, &m.base, NULL, &reply);
     if (status == 0) {

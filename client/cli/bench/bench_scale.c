@@ -166,6 +166,7 @@ static int drop(struct bench *b)
 {
     Sluice__StreamDelete m = SLUICE__STREAM_DELETE__INIT;
     m.name = (char *)(uintptr_t)b->stream;
+    m.force = true; /* its records are generated */
     Sluice__StreamReply *reply;
     int status = cli_request(b->cli, FRAME_STREAM_DELETE, &m.base, NULL, &reply);
     if (status == 0) {

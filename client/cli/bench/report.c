@@ -179,6 +179,7 @@ static int stream_drop(struct report *r, const struct report_test *t, bool quiet
     char name[NAME_MAX_LEN];
     Sluice__StreamDelete m = SLUICE__STREAM_DELETE__INIT;
     m.name = stream_name(r, t, name);
+    m.force = true; /* its records are generated */
     Sluice__StreamReply *reply = NULL;
     int code = cli_ask(r->cli, FRAME_STREAM_DELETE, &m.base, NULL, &reply, NULL, 0);
     cli_free(reply);

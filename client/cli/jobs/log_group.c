@@ -68,8 +68,8 @@ static int prepare_removal(struct cli *c, const Sluice__LogGroupChange *m, struc
         status = cli_undo_prepare(
             c, undo, cli_may_ask(c) ? stream_loss_of_deletion(c, s, title, text) : NULL);
     } else if (retention_is_lower(&old, &next)) {
-        status = cli_undo_prepare(
-            c, undo, cli_may_ask(c) ? stream_loss_of_retention(c, s, title, &next, text) : NULL);
+        const char *loss = stream_loss_of_retention(c, s, title, &next, text, &undo->needs_yes);
+        status = cli_undo_prepare(c, undo, loss);
     }
     undo->deleted_stream = NULL;
     cli_free(r);
@@ -111,6 +111,7 @@ static int apply_options(struct cli *c, Sluice__LogGroupChange__Change change)
         m.untag = untag.keys;
         m.n_untag = untag.n;
         m.change = change;
+        m.force = cli_is_forced(c);
         m.group = &g;
         status = send_group_change(c, &m, change == CHANGE(CREATE) ? "created" : "updated");
     }
@@ -149,6 +150,7 @@ static int delete_log_group(struct cli *c)
     Sluice__LogGroup g = SLUICE__LOG_GROUP__INIT;
     Sluice__LogGroupChange m = SLUICE__LOG_GROUP_CHANGE__INIT;
     m.change = CHANGE(DELETE);
+    m.force = cli_is_forced(c);
     m.group = &g;
     return send_group_change(c, &m, "deleted");
 }
@@ -275,7 +277,7 @@ const struct cli_command cli_logs_update = {
     1,
     1,
     "Change one setting of a log group.",
-    {SETTINGS, {"untag", "KEY,...", "tags to remove"}, CLI_YES_OPTION},
+    {SETTINGS, {"untag", "KEY,...", "tags to remove"}, CLI_FORCE_OPTION, CLI_YES_OPTION},
     update_log_group};
 const struct cli_command cli_logs_list = {
     "logs", "list", "[PREFIX]", 0, 1, "List log groups.", {{0}}, list_log_groups};
@@ -289,5 +291,8 @@ const struct cli_command cli_logs_delete = {
     1,
     1,
     "Delete a log group and its events.",
-    {{"force", NULL, "do not ask, and delete it even if a shard has no leader"}, CLI_YES_OPTION},
+    {{"force", NULL,
+      "do not ask, and delete it even if a shard has no leader, or a paused or failing backup "
+      "lacks its events"},
+     CLI_YES_OPTION},
     delete_log_group};

@@ -249,7 +249,11 @@ static int run_resume(struct cli *c)
     if (!cli_start_position(c, &start)) {
         return CLI_USAGE;
     }
-    return cli_value(c, "start") != NULL ? query_resume_from(c, &start) : cli_job_resume(c);
+    if (cli_value(c, "start") == NULL) {
+        return cli_job_resume(c);
+    }
+    int status = query_resume_confirm(c);
+    return status == CLI_DONE ? query_resume_from(c, &start) : status;
 }
 
 static int run_delete(struct cli *c)
@@ -302,7 +306,7 @@ struct cli_command cli_query_update = {
      {"revert", "VERSION",
       "return to the SQL, settings and state from before this version; 'sluice query describe' "
       "lists the snapshots"},
-     {"yes", NULL, "on a terminal, do not ask before discarding state that cannot be rebuilt"}},
+     {"yes", NULL, "accept the loss of state that cannot be rebuilt"}},
     run_update};
 const struct cli_command cli_query_list = {
     "query",          "list",  "", 0, 0, "List the queries with their sources and states.",
@@ -328,7 +332,8 @@ const struct cli_command cli_query_resume = {
     "Resume a paused query from where it stopped.",
     {{"start", "POSITION",
       "restart from this position instead: oldest, latest or a time. Records that are read again "
-      "produce their results again"}},
+      "produce their results again"},
+     {"yes", NULL, "with --start: accept the loss of state that cannot be rebuilt"}},
     run_resume};
 const struct cli_command cli_query_delete = {
     "query",
@@ -337,7 +342,9 @@ const struct cli_command cli_query_delete = {
     1,
     1,
     "Delete a query. Its results are kept, except for the table of a materialized view.",
-    {{"force", NULL, "delete a materialized view even if its table has readers"}},
+    {{"force", NULL,
+      "delete a materialized view even if its table has readers, or a paused or failing backup "
+      "lacks its rows"}},
     run_delete};
 const struct cli_command cli_query_logs = {"query",
                                            "logs",

@@ -17,6 +17,8 @@ int query_complete(struct cli *c, const Sluice__Query *q, Sluice__Query **out);
 int query_update(struct cli *c, const Sluice__JobInfo *stored);
 /* Restarts the paused query named on the command line from `start`. Returns the exit status. */
 int query_resume_from(struct cli *c, Sluice__Position *start);
+/* Call this first. If the state cannot be rebuilt, the user must accept its loss. */
+int query_resume_confirm(struct cli *c);
 
 /* Sends a change of a query, as cli_job_change_with_json() does. If the planner has set
  * job->query->table, also creates or updates that table. In an update, job->table must be that of

@@ -11,6 +11,8 @@
 
 #include <string.h>
 
+#include "client/cli/streams/stream_loss.h"
+#include "client/common/replay_check.h"
 #include "proto/job.h"
 
 enum { IDLE_TIMEOUT_MS = 30000, POLL_MS = 200 };
@@ -29,6 +31,50 @@ static int require_paused(struct cli *c, bool *may_have_changelog)
                                  c->words[0], c->words[0]);
         cli_free(reply);
     }
+    return status;
+}
+
+/* Returns false if the stream has lost records, or if that is unknown. */
+static bool has_all_records(struct cli *c, const char *stream)
+{
+    Sluice__StreamReply *r;
+    if (stream_loss_describe(c, stream, &r) != 0) {
+        return false;
+    }
+    const Sluice__StreamInfo *s = r->stream;
+    bool complete = true;
+    for (size_t i = 0; complete && i < s->n_shards; i++) {
+        const Sluice__Position m = replay_make_request(s->shards[i]->shard, 0);
+        const struct sluice_call_options o = {.stream = s->name, .shard = m.shard};
+        Sluice__PositionReply *p = NULL;
+        complete = replay_has_all_parents(s, s->shards[i]) &&
+                   cli_ask(c, FRAME_POSITION, &m.base, &o, &p, NULL, 0) == 0 &&
+                   replay_is_complete(p, 0, true);
+        cli_free(p);
+    }
+    cli_free(r);
+    return complete;
+}
+
+int query_resume_confirm(struct cli *c)
+{
+    Sluice__JobListReply *reply;
+    int status = cli_job_fetch(c, SLUICE__JOB_KIND__QUERY, c->words[0], "", &reply);
+    if (status != CLI_DONE) {
+        return status;
+    }
+    const Sluice__Query *q = reply->jobs[0]->query;
+    bool has_state = reply->jobs[0]->paused && q != NULL && q->partitions > 0;
+    for (size_t i = 0; has_state && i < q->n_inputs; i++) {
+        if (!has_all_records(c, q->inputs[i]->stream)) {
+            cli_error("warning: this discards the state of query %s, and stream %s may no longer "
+                      "have all records from which that was computed",
+                      c->words[0], q->inputs[i]->stream);
+            status = cli_accept_loss(c);
+            break;
+        }
+    }
+    cli_free(reply);
     return status;
 }
 

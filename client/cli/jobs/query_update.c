@@ -118,7 +118,7 @@ static void print_preview(const json_t *preview, FILE *to)
     fflush(to);
 }
 
-/* Returns false if the user declines. A script only gets the warning, as in earlier releases. */
+/* Returns false, after printing an error, if the user does not accept the loss. */
 static bool confirm_loss(struct cli *c, const Sluice__JobInfo *stored, const json_t *preview)
 {
     if (json_object_get(preview, "state") == NULL && stored->query->partitions > 0) {
@@ -132,11 +132,11 @@ static bool confirm_loss(struct cli *c, const Sluice__JobInfo *stored, const jso
     }
     cli_error("warning: this update discards state of query %s that cannot be rebuilt completely",
               stored->name);
-    return cli_flag(c, "dry-run") || !cli_may_ask(c) || cli_confirm(c, "Continue?");
+    return cli_flag(c, "dry-run") || cli_accept_loss(c) == CLI_DONE;
 }
 
 /* Warns if the rows in flight of a stuck query can fail without a copy. Returns false if the user
- * declines. */
+ * does not accept that. */
 static bool confirm_repair(struct cli *c, const Sluice__JobInfo *stored, const Sluice__Query *next,
                            const json_t *preview)
 {
@@ -157,7 +157,7 @@ static bool confirm_repair(struct cli *c, const Sluice__JobInfo *stored, const S
     cli_error("warning: query %s is stuck, and the rows in flight that this update cannot finish "
               "will fail. --dead-letter STREAM keeps them",
               stored->name);
-    return cli_flag(c, "dry-run") || !cli_may_ask(c) || cli_confirm(c, "Continue?");
+    return cli_flag(c, "dry-run") || cli_accept_loss(c) == CLI_DONE;
 }
 
 /* ---- the command ---- */
@@ -186,7 +186,7 @@ static int finish_update(struct cli *c, const Sluice__JobInfo *stored, const Slu
         print_preview(preview, dry_run ? stdout : stderr);
     }
     if (!confirm_loss(c, stored, preview) || !confirm_repair(c, stored, next->query, preview)) {
-        return cli_error("canceled: nothing was changed");
+        return CLI_FAILED;
     }
     if (!dry_run) {
         return send_update(c, next, preview);

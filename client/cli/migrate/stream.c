@@ -210,6 +210,7 @@ int migrate_set_offset(struct migration *m, const char *group, const struct rd_p
     start.offset = (uint64_t)to->offset;
     Sluice__KafkaGroupChange change = SLUICE__KAFKA_GROUP_CHANGE__INIT;
     change.change = SLUICE__KAFKA_GROUP_CHANGE__CHANGE__RESET;
+    change.create = true;
     change.group = (char *)group;
     change.stream = to->topic;
     change.start = &start;

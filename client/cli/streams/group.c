@@ -325,7 +325,7 @@ static int change_group(struct cli *c, Sluice__KafkaGroupChange *m, size_t n_sta
     } else if (reply != NULL) {
         fprintf(stderr, "deleted %s\n", m->group);
     }
-    if (reply != NULL && !group_offsets_print_undo(before, m->stream)) {
+    if (reply != NULL && !group_offsets_print_undo(before, m)) {
         cli_undo_print(c, &undo);
     }
     cli_free(before);
@@ -400,8 +400,12 @@ static int run_reset(struct cli *c)
     Sluice__Position start = SLUICE__POSITION__INIT;
     m.change = SLUICE__KAFKA_GROUP_CHANGE__CHANGE__RESET;
     m.stream = stream_option(c);
+    m.create = cli_flag(c, "create");
     if (!cli_named(c, 0, "group")) {
         return CLI_USAGE;
+    }
+    if (m.create && m.stream[0] == '\0') {
+        return cli_usage(c, "--create needs --stream");
     }
     const char *timestamp = cli_value(c, "timestamp");
     if (timestamp != NULL && (cli_value(c, "start") != NULL || cli_value(c, "shift") != NULL ||
@@ -477,7 +481,8 @@ const struct cli_command cli_group_reset = {
     "Move a Kafka group to another position. The group must have no members.",
     {{"start", "POSITION", "the new position: oldest, latest, or an arrival time: " MOMENT_FORMS},
      {"timestamp", "TIME", "instead of --start: a producer timestamp, as in Kafka's tools"},
-     {"stream", "STREAM", "reset only this stream, and create the group if necessary"},
+     {"stream", "STREAM", "reset only this stream"},
+     {"create", NULL, "with --stream: create the group if it does not exist"},
      {"offsets", "PARTITION:OFFSET,...", "instead of --start: set these offsets in --stream"},
      {"shift", "N",
       "instead of --start: add N to each partition's offset, within its retained records; a "

@@ -89,8 +89,11 @@ Sluice__KafkaGroupsReply *group_offsets_fetch(struct cli *c, const char *group)
     return cli_ask(c, FRAME_KAFKA_GROUPS, &m.base, NULL, &reply, NULL, 0) == 0 ? reply : NULL;
 }
 
-bool group_offsets_print_undo(const Sluice__KafkaGroupsReply *before, const char *stream)
+bool group_offsets_print_undo(const Sluice__KafkaGroupsReply *before,
+                              const Sluice__KafkaGroupChange *change)
 {
+    const char *stream = change->stream;
+    bool was_deleted = change->change == SLUICE__KAFKA_GROUP_CHANGE__CHANGE__DELETE;
     const Sluice__KafkaGroupInfo *g =
         before != NULL && before->n_groups == 1 ? before->groups[0] : NULL;
     const char *current = NULL;
@@ -105,7 +108,7 @@ bool group_offsets_print_undo(const Sluice__KafkaGroupsReply *before, const char
             fputs(" group reset ", stderr);
             utf8_tame(g->name, strlen(g->name), "");
             cli_print_shell_word(g->name);
-            fprintf(stderr, " --stream %s --offsets ", p->stream);
+            fprintf(stderr, "%s --stream %s --offsets ", was_deleted ? " --create" : "", p->stream);
             current = p->stream;
         } else {
             fputc(',', stderr);

@@ -13,6 +13,7 @@ int group_offsets_check(struct cli *c, const char *stream, const Sluice__Positio
 Sluice__KafkaGroupsReply *group_offsets_fetch(struct cli *c, const char *group);
 /* Prints the commands that set those offsets again, in `stream` or, for "", in all streams. Returns
  * false if there are none. */
-bool group_offsets_print_undo(const Sluice__KafkaGroupsReply *before, const char *stream);
+bool group_offsets_print_undo(const Sluice__KafkaGroupsReply *before,
+                              const Sluice__KafkaGroupChange *change);
 
 #endif

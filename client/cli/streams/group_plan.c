@@ -219,7 +219,7 @@ int group_plan_make(struct cli *c, struct group_plan *plan)
         return CLI_FAILED;
     }
     int code = cli_ask(c, FRAME_KAFKA_GROUPS, &m.base, NULL, &reply, message, sizeof message);
-    if (code != 0 && code != SLUICE_E_NOT_FOUND) { /* a reset of one stream creates the group */
+    if (code != 0 && code != SLUICE_E_NOT_FOUND) {
         return cli_failed(c, "group reset", code, SLUICE_REJECTED, message, "");
     }
     const Sluice__KafkaGroupInfo *g = code == 0 && reply->n_groups > 0 ? reply->groups[0] : NULL;
@@ -227,6 +227,9 @@ int group_plan_make(struct cli *c, struct group_plan *plan)
     plan->n_members = g != NULL ? g->member_count : 0;
     if (g == NULL && (plan->stream[0] == '\0' || plan->starts == NULL)) {
         status = cli_error("group '%s' does not exist; see 'sluice group list'", plan->group);
+    } else if (g == NULL && !cli_flag(c, "create")) {
+        status =
+            cli_error("group '%s' does not exist: check its name, or use --create", plan->group);
     } else if (plan->stream[0] != '\0') {
         status = plan_stream(c, plan, g, plan->stream);
     } else {

@@ -388,7 +388,9 @@ struct cli_command cli_stream_update = {
       "with --replicas 2: keep a third replica where there are three nodes. Kafka clients see two"},
      {"account", "ID", "with --limits or --replicas: the stream's account (default: yours)"},
      {"no-wait", NULL, "do not wait for the new shards or replicas"},
-     {"force", NULL, "move the keys of a compacted stream, so that deleted keys can return"},
+     {"force", NULL,
+      "do not ask. Move the keys of a compacted stream, so that deleted keys can return, and "
+      "delete records even if a paused or failing backup lacks them"},
      CLI_YES_OPTION},
     update};
 
@@ -497,7 +499,7 @@ const struct cli_command cli_stream_delete = {
     {{"keep-if-consumers", NULL, "do not delete the stream if it has registered consumers"},
      {"force", NULL,
       "do not ask, and delete it even if a job, application, Kafka group or subscribed consumer "
-      "reads it, or a shard has no leader"},
+      "reads it, a shard has no leader, or a paused or failing backup lacks its records"},
      CLI_YES_OPTION},
     delete};
 

@@ -1,6 +1,7 @@
 /* See stream_compaction.h. */
 #include "client/cli/streams/stream_compaction.h"
 
+#include "client/cli/undo.h"
 #include "proto/compaction.h"
 #include "proto/internal_stream.h"
 #include "proto/util/err.h"
@@ -184,6 +185,7 @@ static int trim_copy(struct cli *c, const Sluice__StreamInfo *s, struct partitio
         Sluice__CompactionReply *reply = NULL;
         m.group = copy->stream->shards[m.shard]->group;
         m.offset = offset;
+        m.force = cli_is_forced(c);
         status = cli_request(c, FRAME_COMPACTION_TRIM, &m.base, &options, &reply);
         cli_free(reply);
     }

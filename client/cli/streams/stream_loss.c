@@ -132,7 +132,8 @@ static struct stream_loss count_expiring(struct cli *c, const Sluice__StreamInfo
 }
 
 const char *stream_loss_of_retention(struct cli *c, const Sluice__StreamInfo *s, const char *title,
-                                     const struct retention_limits *next, char text[LOSS_TEXT_MAX])
+                                     const struct retention_limits *next, char text[LOSS_TEXT_MAX],
+                                     bool *deletes_now)
 {
     const struct stream_loss loss = count_expiring(c, s, next);
     uint64_t compacted = stream_loss_count_compacted(c, s);
@@ -153,6 +154,7 @@ const char *stream_loss_of_retention(struct cli *c, const Sluice__StreamInfo *s,
                       group_digits(compacted, digits));
     }
     snprintf(text + n, LOSS_TEXT_MAX - (size_t)n, ".");
+    *deletes_now = loss.partial || loss.records + compacted > 0;
     return loss.partial || loss.total + compacted > 0 ? text : NULL;
 }
 

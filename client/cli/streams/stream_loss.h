@@ -29,9 +29,10 @@ uint64_t stream_loss_count_compacted(struct cli *c, const Sluice__StreamInfo *s)
 /* Returns true if either limit is lower than before. */
 bool retention_is_lower(const struct retention_limits *old, const struct retention_limits *next);
 /* Describes the effect of lower limits on a stream, which is `title` to the user. Returns NULL if
- * it has no records. */
+ * it has no records. Sets *deletes_now if records may exceed the limits already. */
 const char *stream_loss_of_retention(struct cli *c, const Sluice__StreamInfo *s, const char *title,
-                                     const struct retention_limits *next, char text[LOSS_TEXT_MAX]);
+                                     const struct retention_limits *next, char text[LOSS_TEXT_MAX],
+                                     bool *deletes_now);
 /* Describes the deletion of a stream, or returns NULL if it has no records. Sets the offsets of
  * `s`, which is NULL if it is unknown. */
 const char *stream_loss_of_deletion(struct cli *c, Sluice__StreamInfo *s, const char *title,

@@ -84,21 +84,25 @@ int stream_removal_check_readers(struct cli *c, const char *stream)
 
 /* ---- deletion ---- */
 
-static void await_removal(struct cli *c, const Sluice__StreamInfo *s)
+/* Repeats the deletion, because a new leader knows nothing of --force, and so that the cluster can
+ * report that the backup has stalled. Returns the exit status. */
+static int await_removal(struct cli *c, Sluice__StreamDelete m, const Sluice__StreamInfo *s)
 {
     fprintf(stderr, "%s accepts no more records; waiting until the backup has the last ones\n",
             s->name);
-    Sluice__StreamDescribe m = SLUICE__STREAM_DESCRIBE__INIT;
-    m.name = s->name;
-    for (bool deleting = true; deleting;) { /* the cluster limits the time */
+    m.stream_id = s->id;
+    for (bool deleting = true; deleting;) {
         Sluice__StreamReply *r;
+        char err[SLUICE_MESSAGE_MAX];
         cli_sleep(c, POLL_MS);
-        if (cli_ask(c, FRAME_STREAM_DESCRIBE, &m.base, NULL, &r, NULL, 0) != 0) {
-            return;
+        int code = cli_ask(c, FRAME_STREAM_DELETE, &m.base, NULL, &r, err, sizeof err);
+        if (code != 0) {
+            return code == SLUICE_E_REFUSED ? cli_error("%s", err) : CLI_DONE;
         }
-        deleting = r->stream != NULL && r->stream->status == SLUICE__STREAM_INFO__STATUS__DELETING;
+        deleting = r->stream != NULL;
         cli_free(r);
     }
+    return CLI_DONE;
 }
 
 static uint64_t count_received(const Sluice__StreamInfo *s)
@@ -167,10 +171,13 @@ static int confirm_and_delete(struct cli *c, const Sluice__StreamDelete *m, stru
         cli_ask_ends(c, (*before)->stream);
     }
     Sluice__StreamReply *reply = NULL;
-    status =
-        status == CLI_DONE ? cli_request(c, FRAME_STREAM_DELETE, &m->base, NULL, &reply) : status;
+    Sluice__StreamDelete request = *m;
+    request.force = cli_is_forced(c);
+    if (status == CLI_DONE) {
+        status = cli_request(c, FRAME_STREAM_DELETE, &request.base, NULL, &reply);
+    }
     if (status == CLI_DONE && reply->stream != NULL) {
-        await_removal(c, reply->stream);
+        status = await_removal(c, request, reply->stream);
     }
     cli_free(reply);
     return status;
@@ -271,14 +278,15 @@ static int prepare_described(struct cli *c, const struct stream_topic_options *o
     bool lowers = cleanup != CLEANUP(COMPACT) &&
                   retention_is_lower(stream_is_compacted(s) ? &none : &old, &next);
     if (!lowers) {
+        u->needs_yes = true;
         return cleanup == CLEANUP(DELETE) || o->settings.cleanup == CLEANUP(SAME) ||
                        stream_compacts(s)
                    ? CLI_DONE
-                   : cli_undo_prepare(c, u,
-                                      cli_may_ask(c) ? describe_compaction(c, s, text) : NULL);
+                   : cli_undo_prepare(c, u, describe_compaction(c, s, text));
     }
-    return cli_undo_prepare(
-        c, u, cli_may_ask(c) ? stream_loss_of_retention(c, s, title, &next, text) : NULL);
+    const char *loss = stream_loss_of_retention(c, s, title, &next, text, &u->needs_yes);
+    u->needs_yes = u->needs_yes || stream_topic_may_mean_months(c);
+    return cli_undo_prepare(c, u, loss);
 }
 
 int stream_removal_prepare_update(struct cli *c, const struct stream_topic_options *o,

@@ -1,6 +1,8 @@
 /* stream_stopped.c: see stream_stopped.h. */
 #include "client/cli/streams/stream_stopped.h"
 
+#include "client/cli/undo.h"
+
 enum { DESCRIBE_TIMEOUT_MS = 5000, ELECTION_MS = 5000, POLL_MS = 200 };
 
 static bool is_down(const Sluice__StreamReply *r, uint32_t node)
@@ -59,7 +61,7 @@ struct stopped_shards stream_find_stopped(struct cli *c, const char *stream)
 int stream_stopped_check_deletion(const struct cli *c, const char *stream,
                                   struct stopped_shards found)
 {
-    if (found.with_copy == 0 || (cli_has(c, "force") && cli_flag(c, "force"))) {
+    if (found.with_copy == 0 || cli_is_forced(c)) {
         return CLI_DONE;
     }
     return cli_error("stream '%s' was not deleted: %u of its shards %s no leader, and the "

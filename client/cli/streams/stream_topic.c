@@ -134,12 +134,18 @@ void stream_topic_warn_unused(const struct stream_topic_options *o, const Sluice
     }
 }
 
-void stream_topic_note_minutes(const struct cli *c, const struct stream_topic_options *o)
+bool stream_topic_may_mean_months(const struct cli *c)
 {
     const char *text = cli_value(c, "retention");
-    if (text == NULL || strcasecmp(text + strspn(text, "0123456789 "), "m") != 0) {
+    return text != NULL && strcasecmp(text + strspn(text, "0123456789 "), "m") == 0;
+}
+
+void stream_topic_note_minutes(const struct cli *c, const struct stream_topic_options *o)
+{
+    if (!stream_topic_may_mean_months(c)) {
         return;
     }
+    const char *text = cli_value(c, "retention");
     uint64_t ms = retention_period_ms((uint64_t)o->settings.retention_ms, o->retention_hours);
     uint64_t minutes = ms / MINUTE_MS;
     fprintf(stderr,

@@ -31,6 +31,8 @@ void stream_topic_warn_unused(const struct stream_topic_options *o, const Sluice
 
 /* Explains a retention in minutes, which users mistake for months. */
 void stream_topic_note_minutes(const struct cli *c, const struct stream_topic_options *o);
+/* Returns true if --retention has the unit "m". */
+bool stream_topic_may_mean_months(const struct cli *c);
 
 enum { STREAM_PERIOD_MAX = 48 };
 /* Returns a retention period in words: "for 12 minutes", "for 7 days" or "forever". */

@@ -174,6 +174,7 @@ static int trim_shard(struct cli *c, const Sluice__StreamInfo *s, const struct s
     m.stream_id = s->id;
     m.shard = t->shard;
     m.offset = t->offset;
+    m.force = cli_is_forced(c);
     for (size_t i = 0; i < s->n_shards; i++) {
         m.group = s->shards[i]->shard == t->shard ? s->shards[i]->group : m.group;
     }
@@ -225,6 +226,8 @@ static int set_cleanup(struct cli *c, const Sluice__StreamInfo *s,
     Sluice__TopicSettings topic = SLUICE__TOPIC_SETTINGS__INIT;
     Sluice__StreamReply *reply;
     topic.cleanup = cleanup;
+    /* Nothing may prevent the return to the stream's own policy. */
+    m.force = cli_is_forced(c) || cleanup == SLUICE__TOPIC_SETTINGS__CLEANUP__COMPACT;
     m.name = (char *)(uintptr_t)c->words[0];
     m.stream_id = s->id;
     m.topic = &topic;
@@ -365,5 +368,6 @@ const struct cli_command cli_stream_trim = {
      {"all", NULL, "delete all records"},
      {"compacted", NULL, "with --all: change --cleanup compact to compact,delete during the trim"},
      {"shard", "N", "trim only this shard"},
+     CLI_FORCE_OPTION,
      CLI_YES_OPTION},
     trim_stream};

@@ -1,7 +1,7 @@
 /* edit_sources.c: checks whether the records for a rebuild still exist. See edit_preview.h. */
+#include "client/common/replay_check.h"
 #include "client/query/shell/edit_preview.h"
 #include "client/query/shell/streams.h"
-#include "proto/batch.h"
 #include "proto/compaction.h"
 #include "proto/util/calendar.h"
 
@@ -16,27 +16,11 @@ struct replayed_source {
     const json_t *positions; /* of the snapshot from which the rebuild starts, or NULL */
 };
 
-static bool has_all_parents(const Sluice__StreamInfo *info, const Sluice__ShardInfo *shard)
-{
-    size_t found = 0;
-    for (size_t i = 0; i < info->n_shards && found < shard->n_parents; i++) {
-        for (size_t k = 0; k < shard->n_parents; k++) {
-            found += info->shards[i]->shard == shard->parents[k];
-        }
-    }
-    return found == shard->n_parents;
-}
-
 /* `from` is the offset at which a snapshot continues, or NULL. */
 static enum source_state check_shard(struct sluice *handle, const struct replayed_source *source,
                                      uint32_t shard, const uint64_t *from)
 {
-    Sluice__Position m = SLUICE__POSITION__INIT;
-    m.shard = shard;
-    m.accepts = BATCH_ACCEPTS_SPARSE;
-    m.kind = source->from_ms != 0 ? SLUICE__POSITION__KIND__AT_TIME
-                                  : SLUICE__POSITION__KIND__TRIM_HORIZON;
-    m.time_ms = source->from_ms;
+    Sluice__Position m = replay_make_request(shard, source->from_ms);
     if (from != NULL) {
         m.kind = SLUICE__POSITION__KIND__LATEST;
         m.time_ms = 0;
@@ -48,10 +32,8 @@ static enum source_state check_shard(struct sluice *handle, const struct replaye
         return SOURCE_UNKNOWN;
     }
     const Sluice__PositionReply *p = (const Sluice__PositionReply *)reply;
-    bool has_start = p->offset == 0 || (source->from_ms != 0 && p->offset > p->first_offset) ||
-                     (p->previous_ms != 0 && p->previous_ms < source->from_ms);
-    bool complete = has_start && (p->absent == 0 || source->is_changelog);
-    complete = from != NULL ? p->first_offset <= *from : complete;
+    bool complete = from != NULL ? p->first_offset <= *from
+                                 : replay_is_complete(p, source->from_ms, source->is_changelog);
     protobuf_c_message_free_unpacked(reply, NULL);
     return complete ? SOURCE_COMPLETE : SOURCE_INCOMPLETE;
 }
@@ -74,8 +56,8 @@ static enum source_state check_stream(struct sluice *handle, const struct replay
         uint64_t from[2];
         bool continues = query_pairs_get(source->positions, query_stream_key(info->id).text,
                                          query_shard_key(shard->shard, 0), from);
-        bool needs_parents = !continues && (shard->created_s + 1) * 1000 > source->from_ms;
-        state = needs_parents && !has_all_parents(info, shard)
+        bool needs_parents = !continues && replay_needs_parents(shard->created_s, source->from_ms);
+        state = needs_parents && !replay_has_all_parents(info, shard)
                     ? SOURCE_INCOMPLETE
                     : check_shard(handle, source, shard->shard, continues ? from : NULL);
     }

@@ -248,7 +248,7 @@ static bool save_query(struct sql_session *s, const struct query_command *x,
     if (ok && stored != NULL && print_preview(q, shows_rows ? stderr : to) && !x->explain) {
         ok = err_fail(err,
                       "query %s was not updated, because it would lose state that cannot be "
-                      "rebuilt completely. To accept that, use 'sluice query update'",
+                      "rebuilt completely. To accept that, use 'sluice query update --yes'",
                       x->name);
     }
     bool has_parts = q->table != NULL && !owns_table(stored, q);
