@@ -6,6 +6,7 @@
 
 #include "proto/base.h"
 #include "proto/error.h"
+#include "proto/internal_stream.h"
 #include "proto/message.h"
 #include "proto/requests.h"
 #include "proto/unpack.h"
@@ -22,6 +23,7 @@
 #include "server/native/activity.h"
 #include "server/native/connection.h"
 #include "server/state/cluster_map.h"
+#include "server/state/map/map_view.h"
 #include "server/work/work.h"
 #include "sluice.pb-c.h"
 
@@ -34,6 +36,8 @@ struct api_call {
     bool changes_shard; /* the request changes a shard, so it is written to the audit log */
     struct lane_control *control; /* the controller request in flight, or NULL */
     struct work_call *work;       /* the worker request in flight, or NULL */
+    struct readers_call *readers; /* the checks for losses, or NULL */
+    struct update_check *update;
 };
 
 static void api_call_free(void *arg)
@@ -45,6 +49,8 @@ static void api_call_free(void *arg)
     if (a->work != NULL) {
         work_cancel(a->work);
     }
+    readers_call_free(a->readers);
+    update_check_free(a->update);
     if (a->message != NULL) {
         protobuf_c_message_free_unpacked(a->message, NULL);
     }
@@ -114,7 +120,11 @@ static void on_controller_reply(void *arg, uint8_t kind, const void *message, si
         console_fail(k, SLUICE_E_INTERNAL, "cannot decode the node's reply", NULL);
     } else if (kind == FRAME_ERROR) {
         const Sluice__Error *e = (const Sluice__Error *)m;
-        console_fail(k, (int)e->code, e->message, e->hint);
+        if (e->reason == SLUICE_REASON_LOSS) {
+            console_refuse_loss(k, e->message);
+        } else {
+            console_fail(k, (int)e->code, e->message, e->hint);
+        }
     } else if (a->kind == FRAME_JOB_LIST) {
         bool named = ((const Sluice__JobList *)a->message)->name[0] != '\0';
         json_t *j = message_to_json(m);
@@ -129,8 +139,9 @@ static void on_controller_reply(void *arg, uint8_t kind, const void *message, si
     }
 }
 
-static void send_to_controller(struct api_call *a)
+static void send_to_controller(void *arg)
 {
+    struct api_call *a = arg;
     struct console_call *k = a->call;
     size_t n;
     uint8_t *packed = message_pack(a->message, &n);
@@ -165,7 +176,9 @@ static void on_client_reply(const struct sluice_result *r, void *user)
                                          .outcome = r->code == 0 ? AUDIT_DONE : AUDIT_FAILED,
                                          .reason = r->message});
     }
-    if (r->code != 0) {
+    if (r->code != 0 && r->reason == SLUICE_REASON_LOSS) {
+        console_refuse_loss(k, r->message);
+    } else if (r->code != 0) {
         console_fail(k, r->code, r->message, r->hint);
     } else {
         reply_with_payload(k, r->reply, r->payload, r->payload_len);
@@ -191,6 +204,68 @@ static int authorize_locally(const struct console_call *k, uint8_t kind, const P
     int code = rights_message(&rights, &k->caller, kind, packed, n, asked, err);
     free(packed);
     return code;
+}
+
+/* ---- losses ---- */
+
+/* Returns the job change if it is of this kind, concerns a query, and is not forced. */
+static const Sluice__JobChange *get_query_change(const struct api_call *a,
+                                                 Sluice__JobChange__Change change)
+{
+    const Sluice__JobChange *m = (const Sluice__JobChange *)a->message;
+    bool matches = a->kind == FRAME_JOB_CHANGE && m->change == change && !m->force &&
+                   m->job != NULL && m->job->kind == SLUICE__JOB_KIND__QUERY;
+    return matches ? m : NULL;
+}
+
+/* Returns the stream that the request deletes without "force", or NULL. */
+static const struct map_stream *find_deleted_stream(const struct api_call *a,
+                                                    const struct cluster_map *map)
+{
+    const Sluice__StreamDelete *m = (const Sluice__StreamDelete *)a->message;
+    if (a->kind == FRAME_STREAM_DELETE && !m->force) {
+        return cluster_map_stream(map, m->account, m->name);
+    }
+    const Sluice__JobChange *change = get_query_change(a, SLUICE__JOB_CHANGE__CHANGE__DELETE);
+    const struct map_stream *table =
+        change != NULL ? cluster_map_stream(map, change->account, change->job->name) : NULL;
+    return map_stream_is_owned_view(table) ? table : NULL;
+}
+
+/* Runs the checks that the command line makes on the client, because the controller knows neither
+ * a stream's readers nor a query's plan. The controller checks the backup itself. */
+static void check_losses_and_send(struct api_call *a)
+{
+    struct console_call *k = a->call;
+    const struct cluster_map *map = k->console->lane->map;
+    const struct loss_check_result send = {send_to_controller, a};
+    const struct map_stream *deleted = map != NULL ? find_deleted_stream(a, map) : NULL;
+    const Sluice__JobChange *update =
+        map != NULL ? get_query_change(a, SLUICE__JOB_CHANGE__CHANGE__UPDATE) : NULL;
+    bool is_application =
+        deleted != NULL && internal_stream_is(deleted->name, INTERNAL_APPLICATION);
+    bool has_readers = deleted != NULL && deleted->status != STREAM_DELETING &&
+                       (is_application || !map_stream_hidden(deleted));
+    struct rights_asked asked = {0};
+    char err[ERR_MAX];
+    if ((!has_readers && update == NULL) ||
+        authorize_locally(k, a->kind, a->message, NULL, &asked, err) != 0) {
+        send_to_controller(a);
+    } else if (update != NULL) {
+        a->update = update_check_start(k, update, send);
+        if (a->update == NULL) {
+            send_to_controller(a);
+        }
+    } else if (console_client(k) == NULL) {
+        return;
+    } else if (is_application) {
+        a->readers = instances_check_start(k, deleted->name, send);
+        if (a->readers == NULL) {
+            console_fail(k, SLUICE_E_BUSY, NULL, NULL);
+        }
+    } else {
+        a->readers = readers_check_start(k, deleted->account, deleted->name, send);
+    }
 }
 
 /* ---- requests to a worker ---- */
@@ -427,7 +502,7 @@ void api_request(struct console_call *k, const char *name)
             job_build_note_formats(k->input, (Sluice__JobChange *)a->message);
         }
         if (i->control) {
-            send_to_controller(a);
+            check_losses_and_send(a);
         } else if (kind == FRAME_JOB_STATUS) {
             request_job_status_here(a);
         } else if (kind == FRAME_STATEMENT || kind == FRAME_INVOKE ||

@@ -190,6 +190,18 @@ void console_fail(struct console_call *k, int code, const char *message, const c
     }
 }
 
+void console_refuse_loss(struct console_call *k, const char *message)
+{
+    struct http_request *r = detach_http_request(k);
+    if (r != NULL) {
+        json_t *error =
+            error_json(SLUICE_E_REFUSED, message, "to accept the loss, add \"force\": true");
+        json_object_set_new(error, "reason", json_string("LOSS"));
+        send_json(r, status_of(SLUICE_E_REFUSED), error, NULL);
+        console_release(k);
+    }
+}
+
 /* ---- inputs ---- */
 
 const char *console_text(const struct console_call *k, const char *name)

@@ -65,6 +65,8 @@ void console_reply(struct console_call *k, json_t *answer);
 void console_reply_cookie(struct console_call *k, json_t *answer, const char *cookie);
 /* Responds with {"error": "NOT_FOUND", "message": ..., "hint": ...}. `code` is a SLUICE_E_ code. */
 void console_fail(struct console_call *k, int code, const char *message, const char *hint);
+/* Responds with REFUSED and "reason": "LOSS", for a change that needs "force". */
+void console_refuse_loss(struct console_call *k, const char *message);
 /* Returns the caller's account, or the cluster's own account if the caller has none. */
 const char *console_account(const struct console_call *k);
 /* Types for validating a request's members. console_check_input() fails the call and returns false
@@ -127,6 +129,27 @@ void put_request(struct console_call *k);
 void console_job_request(struct console_call *k);
 void audit_request(struct console_call *k);
 void stream_readers_request(struct console_call *k);
+
+/* A check for losses either responds to the call, or calls `proceed`. Neither happens before its
+ * start has returned. It must be freed with the call. */
+struct loss_check_result {
+    void (*proceed)(void *arg);
+    void *arg;
+};
+/* Checks that a stream has no running readers. k->client must exist. */
+struct readers_call *readers_check_start(struct console_call *k, const char *account,
+                                         const char *stream, struct loss_check_result result);
+/* Checks the same for the instances of an application. Returns NULL if the node is too busy. */
+struct readers_call *instances_check_start(struct console_call *k, const char *stream,
+                                           struct loss_check_result result);
+void readers_call_free(struct readers_call *r);
+
+/* ---- update_check.c ---- */
+/* Checks that an update keeps a query's state, or can rebuild it. Returns NULL if that is evident.
+ * `change` must stay valid. */
+struct update_check *update_check_start(struct console_call *k, const Sluice__JobChange *change,
+                                        struct loss_check_result result);
+void update_check_free(struct update_check *x);
 
 /* ---- job_build.c, query_plan.c ---- */
 void job_build_request(struct console_call *k);

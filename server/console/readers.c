@@ -1,9 +1,11 @@
-/* Serves /api/stream_readers, the check before a stream is deleted. It sends the requests of
- * client/common/stream_readers.h on behalf of the caller, one at a time. */
+/* Checks for readers before the JSON API deletes a stream, and serves /api/stream_readers. It sends
+ * the requests of client/common/stream_readers.h on behalf of the caller, one at a time. */
+#include <stdio.h>
 #include <stdlib.h>
 
 #include "client/common/stream_readers.h"
 #include "proto/base.h"
+#include "proto/internal_stream.h"
 #include "proto/message.h"
 #include "proto/requests.h"
 #include "proto/unpack.h"
@@ -19,16 +21,27 @@ struct readers_call {
     struct readers_check *check;
     struct readers_request request;
     struct lane_control *control; /* the controller request in flight, or NULL */
+    char stream[NAME_MAX_LEN + 1];
+    struct loss_check_result result; /* zero if the readers are only listed */
 };
 
-static void free_readers_call(void *work)
+void readers_call_free(struct readers_call *r)
 {
-    struct readers_call *r = work;
+    if (r == NULL) {
+        return;
+    }
     if (r->control != NULL) {
         lane_control_forget(r->control);
     }
-    readers_check_close(r->check);
+    if (r->check != NULL) {
+        readers_check_close(r->check);
+    }
     free(r);
+}
+
+static void free_readers_call(void *work)
+{
+    readers_call_free(work);
 }
 
 static json_t *reader_list_json(const struct reader_list *list)
@@ -85,19 +98,37 @@ static void send_by_client(struct readers_call *r)
     }
 }
 
+static void finish_check(struct readers_call *r)
+{
+    const struct stream_readers *found = readers_check_result(r->check);
+    char err[ERR_MAX];
+    if (r->result.proceed == NULL) {
+        console_reply(r->call, json_pack("{s:o, s:o, s:o, s:s, s:s}", "active",
+                                         reader_list_json(&found->active), "idle",
+                                         reader_list_json(&found->idle), "writers",
+                                         reader_list_json(&found->writers), "unknown",
+                                         found->unknown, "denied", found->denied));
+    } else if (found->active.n > 0) {
+        err_set(err, "stream '%.128s' was not deleted, because it is read by %.300s%s", r->stream,
+                found->active.text[0], found->active.n > 1 ? " and others" : "");
+        console_refuse_loss(r->call, err);
+    } else if (found->unknown[0] != '\0') {
+        err_set(err, "stream '%.128s' was not deleted: %.340s", r->stream, found->unknown);
+        console_refuse_loss(r->call, err);
+    } else {
+        r->result.proceed(r->result.arg);
+    }
+}
+
 /* The call may have ended, and `r` may be freed, when this returns. */
 static void send_next_request(struct readers_call *r)
 {
     struct console_call *k = r->call;
-    if (k->console->closing > 0) {
+    bool is_first = r->request.message == NULL; /* it must not end the call */
+    if (k->console->closing > 0 && !is_first) {
         console_fail(k, SLUICE_E_SHUTTING_DOWN, NULL, NULL);
     } else if (!readers_check_next(r->check, &r->request)) {
-        const struct stream_readers *found = readers_check_result(r->check);
-        console_reply(k, json_pack("{s:o, s:o, s:o, s:s, s:s}", "active",
-                                   reader_list_json(&found->active), "idle",
-                                   reader_list_json(&found->idle), "writers",
-                                   reader_list_json(&found->writers), "unknown", found->unknown,
-                                   "denied", found->denied));
+        finish_check(r);
     } else if (request_info(r->request.kind)->control) {
         size_t len;
         uint8_t *bytes = message_pack(r->request.message, &len);
@@ -109,6 +140,58 @@ static void send_next_request(struct readers_call *r)
         send_by_client(r);
     }
 }
+
+struct readers_call *readers_check_start(struct console_call *k, const char *account,
+                                         const char *stream, struct loss_check_result result)
+{
+    struct readers_call *r = xmalloc(sizeof *r);
+    *r = (struct readers_call){
+        .call = k, .check = readers_check_open(account, stream), .result = result};
+    snprintf(r->stream, sizeof r->stream, "%s", stream);
+    send_next_request(r); /* the first one goes to the controller */
+    return r;
+}
+
+/* ---- applications ---- */
+
+static void on_application(const struct sluice_result *result, void *user)
+{
+    struct readers_call *r = user;
+    struct console_call *k = r->call;
+    const Sluice__ApplicationReply *reply = (const Sluice__ApplicationReply *)result->reply;
+    char err[ERR_MAX];
+    if (result->code == 0 && reply->application != NULL && reply->application->n_workers > 0) {
+        err_set(err, "application '%.128s' was not deleted, because it has live consumer instances",
+                internal_stream_key(r->stream));
+        console_refuse_loss(k, err);
+    } else if (result->code != 0 && result->code != SLUICE_E_DENIED) {
+        err_set(err, "application '%.128s' was not deleted: cannot check for live instances (%s)",
+                internal_stream_key(r->stream), sluice_error_text(result->code));
+        console_refuse_loss(k, err);
+    } else if (k->http != NULL) {
+        r->result.proceed(r->result.arg);
+    }
+    console_release(k);
+}
+
+struct readers_call *instances_check_start(struct console_call *k, const char *stream,
+                                           struct loss_check_result result)
+{
+    const Sluice__Application m = SLUICE__APPLICATION__INIT;
+    const struct sluice_call_options o = {.stream = stream, .timeout_ms = CALL_TIMEOUT_MS};
+    struct readers_call *r = xmalloc(sizeof *r);
+    *r = (struct readers_call){.call = k, .result = result};
+    snprintf(r->stream, sizeof r->stream, "%s", stream);
+    int code = front_call(k->client, FRAME_APPLICATION, &m.base, &o, on_application, r);
+    if (code != 0) {
+        free(r);
+        return NULL;
+    }
+    console_hold(k);
+    return r;
+}
+
+/* ---- /api/stream_readers ---- */
 
 void stream_readers_request(struct console_call *k)
 {
@@ -132,11 +215,8 @@ void stream_readers_request(struct console_call *k)
     } else if (map != NULL && cluster_map_stream(map, deletion.account, deletion.name) == NULL) {
         console_fail(k, SLUICE_E_NOT_FOUND, "there is no stream of that name", NULL);
     } else if (console_client(k) != NULL) {
-        struct readers_call *r = xcalloc(1, sizeof *r);
-        r->call = k;
-        r->check = readers_check_open(deletion.account, deletion.name);
-        k->work = r;
         k->end = free_readers_call;
-        send_next_request(r);
+        k->work =
+            readers_check_start(k, deletion.account, deletion.name, (struct loss_check_result){0});
     }
 }

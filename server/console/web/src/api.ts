@@ -8,6 +8,8 @@ export class ApiError extends Error {
     readonly status: number,
     /** True if the request may have taken effect despite the error. */
     readonly unknown = false,
+    /** "LOSS" if the request is accepted with `force`, and otherwise empty. */
+    readonly reason = "",
   ) {
     super(message);
   }
@@ -73,6 +75,7 @@ async function send<T>(
     message?: string;
     hint?: string;
     outcome?: string;
+    reason?: string;
   };
   if (!response.ok) {
     throw new ApiError(
@@ -81,6 +84,7 @@ async function send<T>(
       json.hint ?? "",
       response.status,
       json.outcome === "unknown",
+      json.reason,
     );
   }
   return json;

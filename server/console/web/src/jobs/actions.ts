@@ -4,7 +4,6 @@ import { type Child, fill, h, update } from "../dom";
 import { plural } from "../format";
 import type { JobStatus } from "../job_status";
 import { may, type PermissionCheck } from "../may";
-import { requireNoReaders } from "../pages/stream_delete";
 import { connectionTester, testRequest } from "./connection_test";
 import { confirmAction } from "./dialog";
 import { errorMessage, takeNotices } from "./errors";
@@ -28,7 +27,7 @@ function confirmDeletion(k: Kind, j: Job, status: JobStatus): Promise<boolean> {
   const forceLabel = direct
     ? "Force: discard the records that it has not delivered yet"
     : j.table
-      ? "Force: delete it even if its table has readers"
+      ? "Force: delete it even if its table has readers, or the backup lacks its rows"
       : k.noun === "function" && "Force: delete it even if mappings or deliveries call it";
   const consequence = j.table ? VIEW_CONSEQUENCE : consequences[k.noun];
   return confirmAction({
@@ -42,7 +41,6 @@ function confirmDeletion(k: Kind, j: Job, status: JobStatus): Promise<boolean> {
     async run() {
       if (unwritten > 0 && status.state === "STUCK" && !force.checked)
         throw new Error("The delivery is stuck. Fix the cause, or discard the remaining records.");
-      if (j.table && !force.checked) await requireNoReaders(j.name);
       await call("job_change", { ...jobChange(k, j.name, "DELETE").message, force: force.checked });
     },
   });

@@ -102,7 +102,9 @@ function renderForm(x: FormContext, part: FormPart, mayUpdate: boolean): HTMLEle
     const settings = { kind: k.kind, name: stored.name, role, [k.noun]: job[k.noun] };
     if (job.table) Object.assign(settings, { table: job.table });
     try {
-      await call("job_change", { change: "UPDATE", version: stored.version, job: settings });
+      // The user has seen the preview of a query's update, and has accepted its losses.
+      const force = k.kind === "QUERY";
+      await call("job_change", { change: "UPDATE", version: stored.version, job: settings, force });
     } catch (e) {
       if (e instanceof ApiError && e.code === "REFUSED") await checkVersion(stored);
       throw e;

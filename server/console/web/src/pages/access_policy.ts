@@ -50,6 +50,7 @@ export function policyForm(
           kind: "POLICY_SET",
           policy: name.value,
           document: text.value,
+          if_absent: !old,
         }).then(
           () => done(name.value),
           (e: ApiError) => fill(errorView, `${e.message} ${e.hint}`),

@@ -1,5 +1,6 @@
 // Runs CREATE and DROP MATERIALIZED VIEW on the SQL page, where workers can only read.
-import { type ApiError, call } from "../api";
+import type { ApiError } from "../api";
+import { callOrForce } from "../forced_call";
 import { fetchJob, type Job, jobHref } from "../jobs/model";
 import { hasTable, queryKind } from "../jobs/query_views";
 import { findViewName, tokenize } from "../pipeline/sql_targets";
@@ -17,11 +18,12 @@ async function dropView(name: string, isOptional: boolean): Promise<string> {
     if (isOptional) return `There is no materialized view ${name}.`;
     throw new Error(`There is no materialized view ${name}.`);
   }
-  if (hasStream && !(await confirmDeletion(name))) return "Nothing was deleted.";
+  const consent = hasStream ? await confirmDeletion(name) : {};
+  if (!consent) return "Nothing was deleted.";
   // With a table, the controller checks the permissions for both parts.
   const target = { kind: queryKind().kind, name, table: hasStream ? {} : undefined };
-  if (hasQuery) await call("job_change", { change: "DELETE", job: target, force: hasStream });
-  if (hasStream && !job?.table) await call("stream_delete", { name });
+  if (hasQuery) await callOrForce("job_change", { change: "DELETE", job: target, ...consent });
+  if (hasStream && !job?.table) await callOrForce("stream_delete", { name, ...consent });
   return `Deleted materialized view ${name}.`;
 }
 

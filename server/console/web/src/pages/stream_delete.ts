@@ -35,13 +35,6 @@ const findReaders = (stream: string): Promise<Readers> =>
 const descriptionsOf = ({ count, readers }: ReaderList): string[] =>
   count > readers.length ? [...readers, `and ${number(count - readers.length)} more`] : readers;
 
-/** Throws if the stream has readers that are running, or may have. */
-export async function requireNoReaders(name: string): Promise<void> {
-  const { active, unknown } = await findReaders(name);
-  if (active.count > 0) throw new Error(`It is read by ${descriptionsOf(active).join(", ")}.`);
-  if (unknown !== "") throw new Error(`The check of its readers is incomplete: ${unknown}.`);
-}
-
 const confirmDespiteReaders = (name: string, { active, unknown }: Readers): Promise<boolean> =>
   confirmAction({
     title: active.count > 0 ? `Stream ${name} is being read` : `Stream ${name} may have readers`,
@@ -75,13 +68,13 @@ const confirmDespiteStoppedShards = (name: string): Promise<boolean> =>
     action: "Delete anyway…",
   });
 
-/** Resolves to true if the user has confirmed the deletion. */
-export async function confirmDeletion(name: string): Promise<boolean> {
-  if ((await countStoppedShards(name)) > 0 && !(await confirmDespiteStoppedShards(name)))
-    return false;
+/** Resolves to null if the user declines. `force` is true if they have accepted a further loss. */
+export async function confirmDeletion(name: string): Promise<{ force: boolean } | null> {
+  const isStopped = (await countStoppedShards(name)) > 0;
+  if (isStopped && !(await confirmDespiteStoppedShards(name))) return null;
   const [found, loss] = await Promise.all([findReaders(name), describeDeletion(name)]);
   const inUse = found.active.count > 0 || found.unknown !== "";
-  if (inUse && !(await confirmDespiteReaders(name, found))) return false;
+  if (inUse && !(await confirmDespiteReaders(name, found))) return null;
   const question = [
     loss,
     found.writers.count > 0 &&
@@ -91,5 +84,6 @@ export async function confirmDeletion(name: string): Promise<boolean> {
     found.denied !== "" && `You lack the permission to check all readers: ${found.denied}.`,
     `Type ${name} to delete it.`,
   ];
-  return window.prompt(question.filter(Boolean).join(" ")) === name;
+  const confirmed = window.prompt(question.filter(Boolean).join(" ")) === name;
+  return confirmed ? { force: isStopped || inUse } : null;
 }

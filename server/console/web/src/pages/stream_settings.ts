@@ -1,6 +1,7 @@
 // A stream's Settings tab: its configuration, formats, SQL columns, tags and registered consumers.
 import { type ApiError, call } from "../api";
 import { fill, h, update } from "../dom";
+import { callOrForce } from "../forced_call";
 import { bytes, plural, time } from "../format";
 import { loadDescriptors } from "../jobs/model";
 import { type Page, poll } from "../live";
@@ -40,7 +41,7 @@ export function settings(
   const formats = h("div.cards");
   const forms = h("div.cards");
   const change = (request: string, message: object): Promise<boolean> =>
-    call(request, message).then(
+    callOrForce(request, message).then(
       () => {
         onError(null);
         return true;
@@ -90,7 +91,8 @@ export function settings(
         await change("stream_update", { name, retention_hours });
     };
     const deleteStream = async (): Promise<void> => {
-      if ((await confirmDeletion(name)) && (await change("stream_delete", { name })))
+      const consent = await confirmDeletion(name);
+      if (consent && (await change("stream_delete", { name, ...consent })))
         location.hash = "#/streams";
     };
     const tag = h("input", { name: "tag", required: true, size: 12 });
@@ -120,7 +122,7 @@ export function settings(
         ),
       tags &&
         card(
-          "Add a tag",
+          "Set a tag",
           form(
             "Set tag",
             () =>

@@ -2,6 +2,7 @@
 // and validates them, so a new setting needs no code here.
 import { ApiError, call, type Session } from "../api";
 import { type Child, h, update } from "../dom";
+import { callOrForce } from "../forced_call";
 import { confirmAction } from "../jobs/dialog";
 import { labeled } from "../jobs/fields";
 import { refreshablePoll } from "../jobs/refresh";
@@ -31,7 +32,7 @@ async function changeSettings(name: string, change: object): Promise<void> {
   const loss = await describeTopicChange(name, planned.topic);
   if (loss !== "" && !window.confirm(`${loss} Continue?`))
     throw new ApiError("CANCELED", "The setting was not changed.", "", 0);
-  await call("stream_update", planned);
+  await callOrForce("stream_update", planned);
 }
 
 function editSetting(stream: string, s: Setting): Promise<boolean> {
