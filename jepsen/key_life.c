@@ -325,6 +325,7 @@ static void change_key(struct own *s)
         [CHECK_KEY_KEEP] = SLUICE__KEY_CHANGE__KIND__CANCEL_DELETION, [CHECK_KEY_DESTROY] = SLUICE__KEY_CHANGE__KIND__DROP_MATERIAL};
     Sluice__KeyChange m = SLUICE__KEY_CHANGE__INIT;
     m.kind = kinds[change_of(s)];
+    m.force = true;
     m.key = s->key;
     m.days = change_of(s) == CHECK_KEY_DELETE ? 7 : 0;
     call(s->life, FRAME_KEY_CHANGE, &m.base, answered, s);

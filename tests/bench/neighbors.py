@@ -412,7 +412,7 @@ def create_streams() -> list[str]:
     bob.cli(
         f"bench put --stream table --shards {SHARDS} --records {args.records // 16}"
     )
-    admin.cli("stream update table --cleanup compact --max-compaction-lag 1s")
+    admin.cli("stream update table --yes --cleanup compact --max-compaction-lag 1s")
     bob.cli(f"bench put --stream old --shards {SHARDS} --records {args.records}")
     c, arn = bob.connect_http(0), STREAM_ARN + "old"
     registered = []

@@ -193,6 +193,14 @@ await step("a function is called", async () => {
   await see(page, '{"heard": {"said": "<b>hi</b>"}}');
   clean(page);
 });
+await step("a new policy does not replace an existing one", async () => {
+  await go(page, "#/access");
+  await page.getByText("Create policy").click();
+  await page.fill("[name=policy_name]", "look");
+  await page.getByRole("button", { name: "Save", exact: true }).click();
+  await see(page, "policy look already exists");
+  await page.reload();
+});
 await step("a user is made, gets a policy and a key, and signs in", async () => {
   await go(page, "#/access");
   await page.getByText("Create user").click();

@@ -26,12 +26,12 @@ await step("readers show the records that wait", async () => {
 
 await step("warnings of loss count hidden records", async () => {
   for (const cleanup of ["delete", "compact"]) {
-    execFileSync(env.SLUICE, ["stream", "update", "orders", "--cleanup", cleanup]);
+    execFileSync(env.SLUICE, ["stream", "update", "orders", "--yes", "--cleanup", cleanup]);
     await go(page, "#/streams/orders?tab=settings");
     const [question] = await Promise.all([page.waitForEvent("dialog"), click(/^Delete/)]);
     must(question.message().includes("orders with 3 records"), question.message());
   }
-  execFileSync(env.SLUICE, ["stream", "update", "orders", "--cleanup", "delete"]);
+  execFileSync(env.SLUICE, ["stream", "update", "orders", "--yes", "--cleanup", "delete"]);
 });
 
 await step("the list leads to the participants", async () => {

@@ -16,7 +16,7 @@ must "a later record" "$sluice" put orders <<<later
 started_pids+=($!)
 is_undecided() { "$sluice" -o json "$@" | jq -e '.behind | .records == 0 and .undecided == 3'; }
 check "an application shows the records that wait" until_ok 20 is_undecided app describe waiting
-must "a group" exits 0 "$sluice" group reset audit --stream orders --start oldest
+must "a group" exits 0 "$sluice" group reset audit --create --stream orders --start oldest
 check "so does a group" until_ok 20 is_undecided group describe audit
 has_metric() { curl -fsS "$ADMIN_ENDPOINTS/metrics" | grep -E "^sluice_$1_undecided_records.* 3$"; }
 check "and their metrics" until_ok 20 has_metric application

@@ -80,7 +80,7 @@ check "and all is as it was" until_ok 1 exits 0 "$sluice" get shut
 check "  every record" same_lines <(seq 100) "$work/out"
 
 # ---- a destroyed one ----
-must "the material of a key is dropped, and nobody else has it" exits 0 "$sluice" key drop-material alias/gone
+must "the material of a key is dropped, and nobody else has it" exits 0 "$sluice" key drop-material alias/gone --force
 check "soon its stream cannot be read or written" until_ok 1 quietly refused gone 'has no key material'
 renewed() { # each vault has changed, and holds one pair again
     for n in 1 2 3; do

@@ -159,7 +159,7 @@ def responses_are_compressed() -> None:
 
 
 def trim_deletes_the_copy() -> None:
-    sluice("stream", "update", TOPIC, "--cleanup", "delete")
+    sluice("stream", "update", TOPIC, "--yes", "--cleanup", "delete")
     equal("records after the change of policy", read_table(), live_records())
     sluice("stream", "trim", TOPIC, "--all")
     consumer = Consumer(CLIENT | {"group.id": "unused"})

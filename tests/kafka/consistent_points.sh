@@ -34,8 +34,12 @@ check "--consistent excludes --stream" exits 2 restore --consistent --stream ord
 must "the cluster is lost" exits 0 "$cluster" down --dir "$dir"
 dir=$work/new
 must "a new one starts" start_node
-check "the unmarked point can be restored" exits 0 restore --at "$unmarked" --dry-run
+check "the unmarked point can be restored" exits 0 \
+    restore --at "$unmarked" --dry-run --partial-transactions
 check "with a warning" says "$warning"
+check "but not by default" exits 0 restore --at "$unmarked" --dry-run
+check "which takes the marked one" says "^restore point: $marked"
+check "and names both" says "point of $marked instead of that of $unmarked"
 check "--consistent needs a marked point" exits 1 restore --consistent --at "2h ago"
 check "and reports that" says "no consistent restore point"
 check "--consistent restores" exits 0 restore --consistent --at "$unmarked" --read-only

@@ -310,13 +310,11 @@ def test_group():
     write("b", 0, [8, 1, 1, 3, 8])
     sluice("stream", "trim", "b", "--shard", "0", "--offset", "2", "--yes")
 
-    equal(
-        "a new group's preview",
-        positions(query("group", "reset", "g", "--stream", "b", "--start", "oldest", "--dry-run")),
-        {("b", 0): 2},
-    )
+    preview = ("group", "reset", "g", "--stream", "b", "--start", "oldest", "--dry-run")
+    refuses(1, "use --create", *preview)
+    equal("a new group's preview", positions(query(*preview, "--create")), {("b", 0): 2})
     refuses(1, "does not exist", "group", "reset", "g", "--shift", "1")
-    sluice("group", "reset", "g", "--stream", "a", "--offsets", "0:3")
+    sluice("group", "reset", "g", "--create", "--stream", "a", "--offsets", "0:3")
     refuses(0, "partition 1 of stream 'a' has no offset", "group", "reset", "g", "--shift", "+1")
     equal("it stays without one", positions(query("group", "lag", "g")), {("a", 0): 4})
     sluice("group", "reset", "g", "--stream", "b", "--start", "latest")

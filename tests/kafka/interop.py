@@ -420,7 +420,7 @@ def stuck_group() -> None:
     )
     consumer.close()
     equal("it stays unknown without members", (lags(), total()), ([0, None, 0], None))
-    sluice("group reset stuck --stream stuck --offsets 1:100")
+    sluice("group reset stuck --create --stream stuck --offsets 1:100")
     equal("an offset makes it known", (lags(), total()), ([0, 400, 0], 400))
 
 

@@ -34,7 +34,7 @@ check "zones: the commands" run_block 1
 check "both read every order" [ "$(wc -l <out)" = 1000 ]
 
 page=clients/kafka-groups.md
-must "a group exists" exits 0 sluice group reset billing --stream orders --offsets 0:120
+must "a group exists" exits 0 sluice group reset billing --create --stream orders --offsets 0:120
 check "groups: the commands" run_block 1
 check "groups: the retention" run_block 2
 

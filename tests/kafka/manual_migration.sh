@@ -21,7 +21,7 @@ seq 100 >numbers
 must "it has a topic" exits 0 sluice stream create orders --distribution kafka
 must "and a compacted one" exits 0 sluice stream create prices --cleanup compact
 must "with records" exits 0 sluice put orders numbers
-must "and a group" exits 0 sluice group reset billing --stream orders --offsets 0:40
+must "and a group" exits 0 sluice group reset billing --create --stream orders --offsets 0:40
 must "and ACLs" "$python" - <<'PYTHON'
 import os
 from confluent_kafka.admin import AclBinding, AdminClient

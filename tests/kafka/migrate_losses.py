@@ -66,7 +66,7 @@ def starting_again():
     sluice("stream", "delete", "again", status=1, says="group 'billing' (has moved here")
     sluice("stream", "delete", "again", "--force")
     migrate("copy", "again")
-    sluice("group", "reset", "billing", "--stream", "again", "--offsets", "0:4")
+    sluice("group", "reset", "billing", "--create", "--stream", "again", "--offsets", "0:4")
     migrate("groups", "again", "--group", "billing", status=1, says="but at 4 in Sluice")
     migrate("finish", "again")
     equal("the new copy is complete", read(TARGET, "again"), read(SOURCE, "again"))

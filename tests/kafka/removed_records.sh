@@ -45,8 +45,8 @@ run stream delete results --force
 for stream in "${streams[@]}"; do must "records are put" put "$stream" 10; done
 each_job await_job '.state == "stuck"'
 
-run stream update compacted --cleanup compact --min-compaction-lag 1s
-run stream update limited --retention-size 1KiB
+run stream update compacted --yes --cleanup compact --min-compaction-lag 1s
+run stream update limited --yes --retention-size 1KiB
 must "a later record is put" put limited 1
 must "the size limit removes the others" until_ok 60 has_records limited 1
 must "compaction keeps the newest" until_ok 60 has_records compacted 1
@@ -91,7 +91,7 @@ await_job query replay '.state == "paused"'
 run shard split users 0
 run shard merge users 1 2 # compaction compares keys only within a partition
 must "the first, a middle and the last record are superseded" put_users 2 1 3 6
-run stream update users --cleanup compact --min-compaction-lag 1s --max-compaction-lag 2s
+run stream update users --yes --cleanup compact --min-compaction-lag 1s --max-compaction-lag 2s
 live='1.2 2.1 3.2 4.1 5.1 6.2'
 must "compaction removes them" until_ok 60 has_rows users "$live"
 check "the first attempt has reached one target" has_rows copies '1.1 2.1 3.1 4.1 5.1 6.1'
@@ -102,7 +102,7 @@ check "the blocked target gets the live records" has_rows late "$live"
 check "the other gets each record once" has_rows copies '1.1 1.2 2.1 3.1 3.2 4.1 5.1 6.1 6.2'
 check "the total has each key once" until_ok 60 has_total '{"n":6,"v":9}'
 
-run stream update copies --cleanup compact --min-compaction-lag 1s --max-compaction-lag 2s
+run stream update copies --yes --cleanup compact --min-compaction-lag 1s --max-compaction-lag 2s
 must "a stream without columns is compacted" until_ok 60 has_rows copies "$live"
 run sql --format csv 'SELECT count(*), sum(v) FROM copies'
 check "SQL infers them, and counts the live records" says '^6,9\b'

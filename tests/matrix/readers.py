@@ -266,7 +266,7 @@ def check_lag_after(r, positions, count):
     # A shard in which only aborted records are left adds no lag.
     unread = {position["shard"] for position in positions[count:]}
     skipped += sum(partition == 0 and shard not in unread for shard, partition in r.model.aborted)
-    run(f"group reset {r.name} --stream {r.stream} --offsets 0:{middle}")
+    run(f"group reset {r.name} --create --stream {r.stream} --offsets 0:{middle}")
     r.check_lag(f"after {count} records", lambda: group_lag(r), r.stored - skipped)
 
 
@@ -367,7 +367,7 @@ def query_rebuild(r):
     await_records(r, "query", count)
     rank = "row_number() OVER (PARTITION BY shard_id ORDER BY approximate_arrival_time DESC)"
     select = f'SELECT {COLUMNS}, {rank} AS i FROM "{r.stream}" QUALIFY i <= {count}'
-    run(f"query update {r.name}", f'{first}; INSERT INTO "{r.name}" {select}')
+    run(f"query update {r.name} --yes", f'{first}; INSERT INTO "{r.name}" {select}')
     logs = functools.partial(run, f"query logs {r.name}")
     # The update starts the query several times.
     assert until(3 * WAIT_S, lambda: b"version 2 is in effect" in logs(), pause_s=1), logs()

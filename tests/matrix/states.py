@@ -132,7 +132,7 @@ def compact(stream, policy="compact"):
     """Compacts all records. Later ones stay in the log, so that readers need both."""
     update = f"stream update {stream.name}"
     lags = "--min-compaction-lag 1s --max-compaction-lag 1s"
-    run(f"{update} --cleanup {policy} --tombstone-retention {NEVER} {lags}")
+    run(f"{update} --yes --cleanup {policy} --tombstone-retention {NEVER} {lags}")
     stream.model.compact()
     stream.compacts = True
     live = {(s.position["shard"], s.position["offset"]) for s in stream.model.stored}

@@ -425,7 +425,7 @@ STREAMS = [
     native(
         "stream_delete application",
         "sluice:DeleteApplication application",
-        lambda t: stream(t, name=f"@{t.application}"),
+        lambda t: stream(t, name=f"@{t.application}", force=True),  # it has a live instance
         fresh="application",
     ),
     native("stream_list", "kinesis:ListStreams *", lambda t: {"account": t.account}),

@@ -38,7 +38,7 @@ no_warning put log --header url=http://a.example --header seen <(seq 3)
 
 no_warning get log --start 0
 prints 0 "not an offset" get log --start 2
-prints 0 "^log  *0  *6$" group reset billing --stream log --start latest
+prints 0 "^log  *0  *6$" group reset billing --create --stream log --start latest
 prints 2 "not an offset" group reset billing --start 2
 same "the group has not moved" 6 "$("$sluice" -o json group lag billing | jq '.[0].offset')"
 

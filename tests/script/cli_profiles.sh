@@ -122,7 +122,7 @@ reaches test "the command of sluice dev" env SLUICE_PROFILE=missing \
     sluice dev --stream test --queries off --set pool-max=0 -- sluice
 
 # ---- destructive commands ----
-status "a group" 0 sluice --profile dev group reset g --stream dev --start latest
+status "a group" 0 sluice --profile dev group reset g --create --stream dev --start latest
 status "a reset" 0 sluice --profile dev group reset g --start oldest
 same "it names the cluster first" "Cluster: $dev (profile dev)" "$(head -n 1 "$work/err")"
 same "and only once" 1 "$(cat "$work/out" "$work/err" | grep -c Cluster)"

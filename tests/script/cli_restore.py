@@ -158,8 +158,8 @@ def fill(c):
     c.do("mapping create calls --from moved --function echo --failures stream:own")
     c.do("key disable alias/disabled")
     c.do("key disable alias/imported")
-    c.do("key delete alias/deleted")
-    c.do("key drop-material alias/dropped")
+    c.do("key delete alias/deleted --force")
+    c.do("key drop-material alias/dropped --force")
     c.do("key alias moved alias/imported --move")
 
 
@@ -370,7 +370,7 @@ def test_unrelated_names(uninterrupted):
         # Objects modified after their restore keep the change, and do not count as failures.
         c.do("connection delete other")
         c.do("policy detach reads --user admin")
-        c.do("key drop-material alias/imported")
+        c.do("key drop-material alias/imported --force")
         c.do("stream policy own --set -", policy("Deny", "kinesis:PutRecords", Principal="*"))
         c.do("user disable ann")
         (WORK / "code" / "a.py").write_text("newer")

@@ -70,6 +70,6 @@ same "the restored compacted stream" "$table" "$(settings table)"
 same "the restored stream without expiry" -1 "$(described log .retention_ms)"
 same "the restored migration" '["test",{}]' \
     "$(described moving '[.migrating_from, .topic_settings]')"
-status "compaction ends" 0 "$sluice" stream update table --cleanup delete
+status "compaction ends" 0 "$sluice" stream update table --cleanup delete --yes
 same "the stored retention applies" 300000 "$(described table .retention_ms)"
 checked cli_topics

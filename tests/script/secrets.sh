@@ -55,7 +55,7 @@ in_use=$(found "$work/material")
 [ "${in_use% *}" -gt 0 ] || fail "the search does not find the key that is in use"
 [ "${in_use#* }" = 0 ] || fail "the key is in memory that is not protected: $in_use"
 
-"$sluice" key drop-material "$key" >"$work/out" || exit 1
+"$sluice" key drop-material "$key" --force >"$work/out" || exit 1
 for _ in $(seq 100); do
     left=$(found "$work/material")
     [ "$left" != "0 0" ] || break

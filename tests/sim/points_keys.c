@@ -48,6 +48,7 @@ static void change(struct points_keys *k, Sluice__KeyChange__Kind kind, char *ke
 {
     Sluice__KeyChange m = SLUICE__KEY_CHANGE__INIT;
     m.kind = kind;
+    m.force = true;
     m.key = key;
     m.external = kind == SLUICE__KEY_CHANGE__KIND__CREATE;
     uint8_t once[CRYPT_KEY], material[CRYPT_KEY] = {1}, box[CRYPT_KEY + CRYPT_BOX];

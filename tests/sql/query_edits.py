@@ -147,7 +147,7 @@ class Run:
     def update(self, parts, *options):
         self.parts = parts
         self.history.append(self.text())
-        done = self.sluice.json("query", "update", self.name, *options, "--", self.text())
+        done = self.sluice.json("query", "update", self.name, "--yes", *options, "--", self.text())
         self.counts.update(step["outcome"] for step in done["state"])
         return done
 
@@ -379,13 +379,13 @@ class AgingRun(Run):
         self.settle()
         self.await_checkpoints()
         eager = ("--min-compaction-lag", "0s", "--max-compaction-lag", "1s")
-        self.sluice("stream", "update", stream, "--cleanup", "compact", *eager)
+        self.sluice("stream", "update", stream, "--yes", "--cleanup", "compact", *eager)
 
         def is_compacted():
             return len(records := self.read(stream)) == len(dict(records))
 
         assert until(60, is_compacted, 1), "the stream is not compacted"
-        self.sluice("stream", "update", stream, "--cleanup", "delete")
+        self.sluice("stream", "update", stream, "--yes", "--cleanup", "delete")
 
     def edit_aggregates(self):
         done = self.update({target: part.edit(self.r) for target, part in self.parts.items()})

@@ -300,7 +300,7 @@ def test_stored():
     expect("prices", "SELECT * FROM prices", ["1|1", "2|2"])
     expect("narrow", "SELECT * FROM narrow", ["1"])
     expect_count("index", "records_processed", 2)
-    sluice("stream", "update", "prices", "--cleanup", "compact")
+    sluice("stream", "update", "prices", "--yes", "--cleanup", "compact")
     for name in "prices", "narrow", "index":  # a running job notices the change only later
         sluice("delivery", "update", name, "--every", "100ms")
     for name in "prices", "index":

@@ -56,7 +56,7 @@ check "the view of it too, without a warning" until_prints 30 '{"n":6}' read_dou
 must "that one is dropped" exits 0 "$sluice" query delete doubled
 must "the view pauses" exits 0 "$sluice" query pause total
 must "a fourth record" add_order
-must "the view starts over" exits 0 "$sluice" query resume total --start oldest
+must "the view starts over" exits 0 "$sluice" query resume total --start oldest --yes
 check "and counts each record once" until_prints 30 '{"n":4}' read_total
 
 add_row() { echo '{"n":9}' | "$sluice" put total; }

@@ -80,6 +80,8 @@ def query(name, select, verb="create", *options):
     if verb == "create":
         sluice("stream", "create", name, "--shards", "1")
         jobs.append(("query", name))
+    else:
+        options = (*options, "--yes")
     sluice("query", verb, name, f"INSERT INTO {name} {select}", *options)
 
 
@@ -159,7 +161,7 @@ def test_widened_after_trim():
         query(name, select)
         await_result(name, [10, 10, -1, -20, 1])
     await_result("kinds", [10, 1])
-    sluice("stream", "update", "grown", "--cleanup", "delete")
+    sluice("stream", "update", "grown", "--yes", "--cleanup", "delete")
     sluice("stream", "trim", "grown", "--all")
     check("an empty stream keeps its columns", "kept" in preview("kinds", distinct + " AS g"))
     put("grown", events([10], "c", v=decimal(14, 4, 1), w=2))
@@ -171,9 +173,9 @@ def test_widened_after_trim():
     await_result("kinds", [11, 1])
     query("facts", "SELECT count(*) AS n FROM grown WHERE id = 10", "update")
     await_result("facts", 1)
-    sluice("query", "update", "facts", "--revert", "2")
+    sluice("query", "update", "facts", "--yes", "--revert", "2")
     await_result("facts", [11, 10.0001, -1, -20.0002, 0.9091])
-    warning = attempt("query", "update", "kinds", "--revert", "2").stderr
+    warning = attempt("query", "update", "kinds", "--yes", "--revert", "2").stderr
     check("a set of values needs its previous type", '"v" becomes DECIMAL(4,2)' in warning, warning)
     await_status("query", "kinds", "running", "too wide")
 
@@ -286,7 +288,7 @@ def test_missed_tombstones():
         await_status(kind, name, "running")
     sluice("delivery", "create", "second", "--to", "postgres:public.gaps")
     check("a shared table needs --force", "second" in attempt("delivery", "resync", "gaps").stderr)
-    sluice("stream", "update", "gaps", "--cleanup", "delete")
+    sluice("stream", "update", "gaps", "--yes", "--cleanup", "delete")
     check(
         "expiring records need --force", "--force" in attempt("delivery", "resync", "gaps").stderr
     )
@@ -320,7 +322,7 @@ def test_added_partition():
     put("moved", events(range(20), "r", v=1))
     sluice("stream", "update", "moved", "--shards", "2")
     put("moved", events(range(20, 30), v=1) * 2)
-    sluice("stream", "update", "moved", "--cleanup", "compact")
+    sluice("stream", "update", "moved", "--yes", "--cleanup", "compact")
     compact("moved", 30)
     mirror("moved")
     await_status("delivery", "moved", "running", "gained partitions", "sluice stream trim moved")

@@ -91,8 +91,8 @@ sluice mapping create job --from orders --function good --start oldest
 sluice query create job 'INSERT INTO copies SELECT id FROM orders'
 totals='INSERT INTO failed SELECT id, count(*) AS n FROM orders GROUP BY id'
 check "results that would expire get a warning" matches "will expire" query create sums "$totals"
-sluice stream update failed --cleanup compact
-sluice query update sums "$totals HAVING n > 0" >seen 2>&1
+sluice stream update failed --yes --cleanup compact
+sluice query update sums --yes "$totals HAVING n > 0" >seen 2>&1
 check "which its advice ends" exits 1 grep "will expire" seen
 sluice query delete sums
 sluice stream delete failed --force

@@ -552,7 +552,7 @@ def abandoned_records_are_reported():
         process.wait()
     put_ids("r", 100, 130)
     sluice("query", "update", "r", "INSERT INTO r_out SELECT id FROM r_new")
-    sluice("query", "resume", "reset", "--start", "latest")
+    sluice("query", "resume", "reset", "--start", "latest", "--yes")
     with worker():
         await_version("r")
         check(

@@ -85,11 +85,14 @@ check "the records are deleted" has orders 0
 check "the printed command undoes it" undo
 check "for all records" has orders 1234
 
-check "a script shortens the retention" exits 0 "$sluice" stream update orders --retention 12m
+check "a script must confirm minutes" exits 1 "$sluice" stream update orders --retention 12m
+check "with --yes" says 'use --yes'
+check "it shortens the retention" exits 0 "$sluice" stream update orders --retention 12m --yes
 check "the printed command undoes it" undo
 check "with the setting" stream_is orders '.retention_hours == 4800 and .records == 1234'
 
-check "a group's reset takes a point" exits 0 "$sluice" group reset g --stream orders --start oldest
+check "a group's reset takes a point" exits 0 \
+    "$sluice" group reset g --create --stream orders --start oldest
 check "and prints its time" says "sluice cluster restore $url --at 20"
 offsets_are() { [ "$("$sluice" -o json group lag g | jq -c '[.[].offset]')" = "$1" ]; }
 set_offsets() { exits "$1" "$sluice" group reset g --stream orders --offsets "$2"; }
@@ -131,8 +134,9 @@ check "after a warning" says 'can be stored twice. Stop the producers first'
 must "the store is paused" exits 0 "$sluice" store pause
 seq 6 | "$sluice" put orders
 must "a stream is filled meanwhile" fill unsaved 5
-check "a script's trim goes on" exits 0 "$sluice" stream trim unsaved --all
+check "a forced trim goes on" exits 0 "$sluice" stream trim unsaved --all --force
 check "with a warning" says 'warning: .*paused'
-check "a deletion goes on" answer y 0 stream delete orders
+check "an answer does not waive the backup" answer y 1 stream delete orders
 check "after a warning" says 'may lack the latest records, because the object store is paused'
+check "a forced deletion goes on" exits 0 "$sluice" stream delete orders --force
 check "and says what is lost" says 'the backup lacks 6 records of orders'

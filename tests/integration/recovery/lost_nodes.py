@@ -120,7 +120,7 @@ class Transactions(threading.Thread):
 def create_slots() -> tuple[dict[int, str], dict[int, str]]:
     groups, ids = name_slots("group"), name_slots("producer")
     for name in groups.values():
-        sluice("group", "reset", name, "--stream", "orders", "--start", "oldest")
+        sluice("group", "reset", name, "--create", "--stream", "orders", "--start", "oldest")
     for name in ids.values():
         kafka.Producer(BROKERS | {"transactional.id": name}).init_transactions()
     return groups, ids

@@ -75,7 +75,8 @@ def main() -> None:
     sluice("stream", "create", "orders", "--shards", 20)
     sluice("put", "orders", lines=RECORDS)
     for number in range(20):
-        sluice("group", "reset", f"red\x1b[31m{number}", "--stream", "orders", "--start", "oldest")
+        name = f"red\x1b[31m{number}"
+        sluice("group", "reset", name, "--create", "--stream", "orders", "--start", "oldest")
     stopped = {n for n, nodes in enumerate(world.get_replicas("orders")) if nodes >= set(LOST)}
     assert stopped, "no shard is on both nodes"
     check_refusals()

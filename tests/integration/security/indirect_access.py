@@ -143,7 +143,7 @@ def compaction() -> None:
         "update compact --cleanup delete",
         "update compact --min-compaction-lag 1s",
     ]:
-        check(f"stream {command}", is_denied(f"stream {command}"))
+        check(f"stream {command}", is_denied(f"stream {command} --yes"))
 
 
 DELIVER = "delivery create --from source --to http --connection c"

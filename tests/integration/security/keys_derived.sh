@@ -81,7 +81,7 @@ check "a failing checkpoint is logged once" \
     test "$(grep -c 'query:q: cannot save the checkpoint' "$dir/node-1/worker.log")" -le 1
 check "a deletion that was not scheduled cannot be canceled" \
     refuses 'deletion: key alias/orders is not pending deletion$' key cancel-deletion alias/orders
-run key delete alias/orders
+run key delete alias/orders --force
 check "a scheduled deletion has its own remedy" \
     until_ok 10 refuses "pending deletion: run 'sluice key cancel-deletion $key'" get orders
 check "which must precede enabling" refuses "cancel-deletion' first" key enable alias/orders

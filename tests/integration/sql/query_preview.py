@@ -102,8 +102,10 @@ def a_loss_is_announced():
     check("a user can decline", asked.returncode == 1 and "[y/N]" in asked.stdout, asked.stdout)
     status, shown = sluice.run("sql", f"CREATE OR REPLACE QUERY c AS {edited};")
     check("the shell refuses", status == 1 and "was not updated" in shown, shown)
+    status, shown = sluice.run("query", "update", "c", edited)
+    check("so does a script", status == 1 and "use --yes" in shown, shown)
     equal("nothing has changed so far", describe("c")["text"], totals("c"))
-    check("a script is warned", "warning:" in sluice("query", "update", "c", edited))
+    check("--yes is warned", "warning:" in sluice("query", "update", "c", "--yes", edited))
     equal("and goes on", describe("c")["text"], edited)
 
 

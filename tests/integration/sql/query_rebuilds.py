@@ -61,7 +61,7 @@ def await_version(name):
 
 
 def update(name, *words):
-    sluice("query", "update", name, *words)
+    sluice("query", "update", name, "--yes", *words)
     await_version(name)
 
 
@@ -72,7 +72,7 @@ def check_reason(name, text):
 
 def restart(name, start):
     sluice("query", "pause", name)
-    sluice("query", "resume", name, "--start", start)
+    sluice("query", "resume", name, "--start", start, "--yes")
 
 
 def control_node(verb, node):
@@ -367,7 +367,7 @@ def a_second_edit_replaces_a_stuck_rebuild():
         sluice("stream", "trim", "e", "--all", "--yes")
         source = ("--table", "t(v BIGINT)=postgres:SELECT 1", "--connection", "t=e")
         sluice(
-            "query", "update", "e", totals("e JOIN t USING (v)", "e_out", 4), *source
+            "query", "update", "e", "--yes", totals("e JOIN t USING (v)", "e_out", 4), *source
         )
         check_reason("e", "cannot rebuild the state: cannot load table 't'")
         put_ids("e", 100, 120)

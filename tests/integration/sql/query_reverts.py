@@ -79,7 +79,7 @@ def a_revert_survives_kills_and_a_new_key():
         update("a", totals("a", "a_out", 7))
         put_ids("a", 100, 120)
         sluice("shard", "split", "a", "0")
-        sluice("query", "update", "a", totals("a", "a_out", 9))
+        sluice("query", "update", "a", "--yes", totals("a", "a_out", 9))
     with worker(), worker():
         put_ids("a", 120, 140)
         assert until(60, lambda: len(table("a_out")) == 9, 1)
@@ -260,7 +260,7 @@ def a_replay_omits_what_a_rebuild_has_retried():
         assert until(30, lambda: describe("h")["records_behind"] == 0, 1)
         sluice("stream", "trim", "h", "--offset", "1", "--shard", "0", "--yes")
         sluice("query", "pause", "h")
-        sluice("query", "update", "h", text.format("ltrim(v, '$')"))
+        sluice("query", "update", "h", "--yes", text.format("ltrim(v, '$')"))
         equal("a replay cannot overtake the update", sluice.run(*replay, "h")[0], 1)
         sluice("query", "resume", "h")
         done = run_json(*replay, "h")

@@ -99,7 +99,7 @@ def a_changelog_is_read_from_its_oldest_record():
         put("c", [{"k": 1}, {"k": 2}])
         check("only new records are joined", until(18, lambda: joined() == expected), joined())
         sluice("query", "pause", "c")
-        sluice("query", "resume", "c", "--start", "latest")
+        sluice("query", "resume", "c", "--start", "latest", "--yes")
         put("c", [{"k": 1}])
         check("also after a new start", until(18, lambda: joined() == [expected[0], *expected]))
 

@@ -293,7 +293,7 @@ def replayed_letters_count_once():
         assert until(30, lambda: len(records("f_failed")) == 10, 1)
         sluice("query", "pause", "f1")
         sluice(*replay)  # the query reads these copies only after its rebuild
-        sluice("query", "update", "f1", text.format("split_part(v, ' ', 1)"))
+        sluice("query", "update", "f1", "--yes", text.format("split_part(v, ' ', 1)"))
         sluice("query", "resume", "f1")
         await_version("f1")
         put("f", [{"id": 15, "v": "1"}])

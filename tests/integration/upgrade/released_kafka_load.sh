@@ -138,7 +138,7 @@ check_deferred_compaction() {
     check "with the command that starts compaction" says 'update both --cleanup compact,delete'
     must "a stream gets the policy afterwards" new_cli stream create later --cleanup compact,delete
     check "a backup by the released command keeps the state of both" restores_policies
-    must "the policy is set again" new_cli stream update both --cleanup compact,delete
+    must "the policy is set again" new_cli stream update both --yes --cleanup compact,delete
     check "the topic is then compacted" until_ok 60 reads_live read_native both
 }
 

@@ -68,7 +68,7 @@ class StoredQueries:
 
     def check_new_worker(self):
         edited = "/**/" + WINDOWS.format("stored", "")
-        self.new("query", "update", "stored", "--memory", "128", edited)
+        self.new("query", "update", "stored", "--yes", "--memory", "128", edited)
         self.new("query", "resume", "stored")
         check(
             "a stored query keeps its open window, and closes it while the input is idle",
@@ -83,7 +83,7 @@ class StoredQueries:
         log = self.new("query", "logs", "stored")
         check("once in its log", log.count("--engine 2") == 1, log)
         check("the new worker runs engine 2", until(18, lambda: self.counts("modern") == [3]))
-        self.new("query", "update", "stored", "--engine", "2")
+        self.new("query", "update", "stored", "--yes", "--engine", "2")
         notice = self.describe("stored")["notice"]
         check("it keeps its routing until it is rebuilt", "rebuild" in notice, notice)
         check("engine 2 has no warning", until(18, lambda: not self.describe("stored")["reason"]))

@@ -183,7 +183,7 @@ static void test_transaction_is_named_once(void **state)
     name_transactions(lose_stream("a", 0), 1);
     name_transactions(lose_stream("b", 0), 1);
     expect_impacts(
-        "pending transaction t0: sluice group reset GROUP --stream STREAM --start TIME\n");
+        "pending transaction t0: sluice group reset GROUP --create --stream STREAM --start TIME\n");
 }
 
 static void test_stream_stands_for_unknown_transactions(void **state)
@@ -192,8 +192,8 @@ static void test_stream_stands_for_unknown_transactions(void **state)
     add_stream("@transactions:3");
     lose_stream("a", 0);
     lose_stream("b", 0)->source = SLUICE__RECOVERED_SHARD__SOURCE__BACKUP;
-    expect_impacts(
-        "pending transactional stream b: sluice group reset GROUP --stream STREAM --start TIME\n");
+    expect_impacts("pending transactional stream b: sluice group reset GROUP --create --stream "
+                   "STREAM --start TIME\n");
 }
 
 static void test_limit_spares_jobs(void **state)

@@ -21,6 +21,7 @@ static void tune_real_time(struct settings *s, unsigned node)
 static void open_with_backup(struct world *w)
 {
     tier.world = w;
+    force = false;
     w->tune = tune_real_time;
     world_open(w, 3);
     set_passphrase(w, passphrase_key);
@@ -55,11 +56,20 @@ static bool status_has(struct world *w, const char *text)
     return g != NULL && memmem(g->message, g->len, text, strlen(text)) != NULL;
 }
 
+static bool force; /* of the following requests */
+
 static uint64_t send_deletion(struct client *c)
 {
     Sluice__StreamDelete m = SLUICE__STREAM_DELETE__INIT;
     m.name = (char *)"s";
+    m.force = force;
     return client_send(c, FRAME_STREAM_DELETE, &m, NULL, 0);
+}
+
+static int delete_and_wait(struct world *w)
+{
+    struct client *c = dial(w, any_node(w));
+    return decode(client_await(c, send_deletion(c), 15000)).code;
 }
 
 static void await_removal(struct world *w, uint64_t ms)
@@ -257,10 +267,26 @@ static const struct got *take_point(struct world *w)
     return ask(w, any_node(w), FRAME_STORE_CHANGE, &m);
 }
 
-/* T7 */
-STORY(a_hanging_store_delays_a_deletion_only_briefly)
+STORY(a_deletion_outlasts_a_hanging_store_and_its_leader)
 {
     open_with_backup(w);
+    put_batches(w, 5, 10);
+    set_faults(&(struct object_sim_faults){.hang_ppm = MILLION});
+    CHECK(delete_and_wait(w) == 0); /* the outage is not known yet */
+    restart(w, controller_leader(w), SIM_CRASH_KILL);
+    run_ms(w, 90000);
+    CHECK(current_stream(w)->status == STREAM_DELETING && status_has(w, "with --force"));
+    CHECK(delete_and_wait(w) == SLUICE_E_REFUSED);
+    set_faults(NULL);
+    await_removal(w, 240000);
+    check_undelete_has_all(w);
+}
+
+/* T7 */
+STORY(a_hanging_store_delays_a_forced_deletion_only_briefly)
+{
+    open_with_backup(w);
+    force = true;
     put_batches(w, 2, 10);
     CHECK(decode(take_point(w)).code == 0);
     put_batches(w, 5, 10);
@@ -279,6 +305,7 @@ STORY(a_stream_without_a_majority_is_deleted)
     run_ms(w, 5000);
     Sluice__StreamDelete m = SLUICE__STREAM_DELETE__INIT;
     m.name = (char *)"lone";
+    m.force = true;
     CHECK(decode(ask(w, any_node(w), FRAME_STREAM_DELETE, &m)).code == 0);
     await_removal(w, 100);
     CHECK(status_has(w, "may have missed the last records of the deleted stream lone"));
@@ -303,6 +330,7 @@ static uint64_t send_trim(struct client *c, uint64_t offset)
     Sluice__StreamTrim m = SLUICE__STREAM_TRIM__INIT;
     m.stream_id = (ProtobufCBinaryData){16, tier.world->stream_id};
     m.offset = offset;
+    m.force = force;
     return client_send(c, FRAME_STREAM_TRIM, &m, NULL, 0);
 }
 
@@ -385,6 +413,7 @@ static int limit_size(struct world *w)
     Sluice__TopicSettings topic = SLUICE__TOPIC_SETTINGS__INIT;
     m.name = (char *)"s";
     m.topic = &topic;
+    m.force = force;
     topic.retention_bytes = 1024;
     return decode(ask(w, (controller_leader(w) + 1) % 3, FRAME_STREAM_UPDATE, &m)).code;
 }
@@ -406,7 +435,7 @@ STORY(a_round_precedes_a_lower_retention_but_not_a_higher_one)
 }
 
 /* T7 */
-STORY(a_hanging_store_prevents_removals_only_briefly)
+STORY(a_hanging_store_prevents_removals_unless_forced)
 {
     open_with_backup(w);
     put_batches(w, 6, 10);
@@ -414,6 +443,10 @@ STORY(a_hanging_store_prevents_removals_only_briefly)
     CHECK(trim(w, 2 * RECORDS) == SLUICE_E_BUSY); /* so far, the store may only be slow */
     CHECK(limit_size(w) == SLUICE_E_BUSY);
     CHECK(leading_shard(w)->state.first == 0 && current_stream(w)->settings.retention_bytes == 0);
+    CHECK(trim(w, 2 * RECORDS) == SLUICE_E_REFUSED && limit_size(w) == SLUICE_E_REFUSED);
+    CHECK(delete_and_wait(w) == SLUICE_E_REFUSED && current_stream(w)->status == STREAM_ACTIVE);
+    CHECK(leading_shard(w)->state.first == 0 && current_stream(w)->settings.retention_bytes == 0);
+    force = true;
     CHECK(trim(w, 2 * RECORDS) == 0 && count_missed(w) == 2 * RECORDS);
     uint64_t began = now_ms(w);
     CHECK(limit_size(w) == 0 && decode(take_point(w)).code == SLUICE_E_REFUSED);
@@ -553,14 +586,15 @@ int main(void)
         cmocka_unit_test(a_deletion_survives_a_leader_change),
         cmocka_unit_test(a_deletion_can_interrupt_a_split),
         cmocka_unit_test(a_deletion_waits_for_a_backlog_of_uploads),
-        cmocka_unit_test(a_hanging_store_delays_a_deletion_only_briefly),
+        cmocka_unit_test(a_deletion_outlasts_a_hanging_store_and_its_leader),
+        cmocka_unit_test(a_hanging_store_delays_a_forced_deletion_only_briefly),
         cmocka_unit_test(a_stream_without_a_majority_is_deleted),
         cmocka_unit_test(the_round_before_a_deletion_restores_the_stream_with_its_cluster),
         cmocka_unit_test(a_trim_survives_a_leader_change),
         cmocka_unit_test(a_round_precedes_a_trim_unless_one_has_its_records),
         cmocka_unit_test(constant_trims_share_few_rounds_and_all_succeed),
         cmocka_unit_test(a_round_precedes_a_lower_retention_but_not_a_higher_one),
-        cmocka_unit_test(a_hanging_store_prevents_removals_only_briefly),
+        cmocka_unit_test(a_hanging_store_prevents_removals_unless_forced),
         cmocka_unit_test(an_excluded_stream_waits_for_nothing),
         cmocka_unit_test(another_stream_without_a_leader_delays_no_trim),
         cmocka_unit_test(a_requested_point_has_everything_before_it),

@@ -363,6 +363,7 @@ STORY(dropped_material_and_an_old_passphrase_leave_the_store)
     set_faults(&no_deletion);
     restore_cluster(w);
     m.material.len = 0;
+    m.force = true;
     change_key(w, &m, KEY_CHANGE(DROP_MATERIAL));
     run_ms(w, 5000);
     CHECK(count_materials(passphrase_key) > 0 && describe_store(w)->backup->keys_pending);
@@ -404,6 +405,7 @@ STORY(objects_are_deleted_only_after_the_backup_has_passed_them)
 static int delete_stream(struct world *w)
 {
     Sluice__StreamDelete m = SLUICE__STREAM_DELETE__INIT;
+    m.force = true;
     m.name = (char *)"s";
     return decode(ask(w, 0, FRAME_STREAM_DELETE, &m)).code;
 }

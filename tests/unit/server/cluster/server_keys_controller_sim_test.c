@@ -42,6 +42,7 @@ static struct reply change(struct client *c, Sluice__KeyChange__Kind kind, const
 {
     Sluice__KeyChange m = SLUICE__KEY_CHANGE__INIT;
     m.kind = kind;
+    m.force = true;
     m.key = TEXT(key);
     return ask(c, FRAME_KEY_CHANGE, &m);
 }
@@ -366,6 +367,7 @@ STORY(destroyed_when_due)
     create_key(c, "alias/a", id);
     Sluice__KeyChange m = SLUICE__KEY_CHANGE__INIT;
     m.kind = SLUICE__KEY_CHANGE__KIND__SCHEDULE_DELETION;
+    m.force = true;
     m.key = id;
     m.days = 7;
     struct reply r = ask(c, FRAME_KEY_CHANGE, &m);
@@ -411,6 +413,7 @@ STORY(a_wrong_clock_destroys_nothing)
     create_key(c, "alias/a", id);
     Sluice__KeyChange m = SLUICE__KEY_CHANGE__INIT;
     m.kind = SLUICE__KEY_CHANGE__KIND__SCHEDULE_DELETION;
+    m.force = true;
     m.key = id;
     m.days = 7;
     CHECK(ask(c, FRAME_KEY_CHANGE, &m).code == 0);

@@ -26,6 +26,7 @@ static struct backup_point get_newest(void)
 static void trim_all(struct world *w)
 {
     Sluice__StreamTrim m = SLUICE__STREAM_TRIM__INIT;
+    m.force = true;
     m.stream_id = (ProtobufCBinaryData){16, w->stream_id};
     m.to_end = true;
     CHECK(decode(ask(w, await_leader(w, NO_NODE), FRAME_STREAM_TRIM, &m)).code == 0);
@@ -34,6 +35,7 @@ static void trim_all(struct world *w)
 static void delete_stream(struct world *w)
 {
     Sluice__StreamDelete m = SLUICE__STREAM_DELETE__INIT;
+    m.force = true;
     m.name = (char *)"s";
     CHECK(decode(ask(w, 0, FRAME_STREAM_DELETE, &m)).code == 0);
     run_ms(w, 5000);
@@ -364,6 +366,7 @@ STORY(an_earlier_point_has_neither_dropped_material_nor_the_old_passphrase)
     CHECK(keyring_decrypt(open_stored_keys(), none, data_key, plain, NULL) == 0);
 
     m.material.len = 0;
+    m.force = true;
     change_key(w, &m, KEY_CHANGE(DROP_MATERIAL));
     run_ms(w, 5000);
     CHECK(!describe_store(w)->backup->keys_pending && list_objects(STORE_STATES) == 2);

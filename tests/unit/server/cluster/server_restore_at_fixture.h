@@ -84,6 +84,7 @@ static inline void split_shard(struct world *w)
 static inline void delete_stream(struct world *w)
 {
     Sluice__StreamDelete m = SLUICE__STREAM_DELETE__INIT;
+    m.force = true; /* some tests delete while the store is paused or down */
     m.name = TEXT("s");
     CHECK(decode(ask(w, 0, FRAME_STREAM_DELETE, &m)).code == 0);
     for (unsigned i = 0; find_stream(w, "s") != NULL; i++) {
@@ -199,6 +200,7 @@ static inline void reset_group(struct world *w, Sluice__Position__Kind kind)
     m.group = TEXT("g");
     m.stream = TEXT("s");
     m.change = SLUICE__KAFKA_GROUP_CHANGE__CHANGE__RESET;
+    m.create = true;
     m.start = &start;
     ask_leader(w, FRAME_KAFKA_GROUP_CHANGE, &m);
 }

@@ -463,6 +463,7 @@ STORY(no_former_key_or_passphrase_returns)
     uint64_t at_ms = await_point(w);
     struct view before = view_records(w);
     m.kind = SLUICE__KEY_CHANGE__KIND__DROP_MATERIAL;
+    m.force = true;
     m.material.len = 0;
     ask_leader(w, FRAME_KEY_CHANGE, &m);
     set_passphrase(w, passphrase_key);

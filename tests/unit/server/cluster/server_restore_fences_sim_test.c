@@ -22,6 +22,7 @@ static const struct map_stream *await_stream(struct world *w, const char *name)
 static void delete_stream(struct world *w)
 {
     Sluice__StreamDelete m = SLUICE__STREAM_DELETE__INIT;
+    m.force = true;
     m.name = (char *)"s";
     CHECK(decode(ask(w, 0, FRAME_STREAM_DELETE, &m)).code == 0);
     run_ms(w, 3000);
@@ -165,6 +166,7 @@ STORY(t9_a_fence_outlives_the_deletion_of_its_source)
     await_recovery_point(w);
     Sluice__StreamDelete deletion = SLUICE__STREAM_DELETE__INIT;
     Sluice__StoreRestore restore = SLUICE__STORE_RESTORE__INIT;
+    deletion.force = true;
     deletion.name = restore.stream = (char *)"in";
     restore.url = (char *)STORE_URL;
     CHECK(decode(ask(w, 0, FRAME_STREAM_DELETE, &deletion)).code == 0);

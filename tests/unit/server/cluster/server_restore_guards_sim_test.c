@@ -198,6 +198,7 @@ static void check_newest_point_has(struct world *w, struct view before)
 static int trim_all(struct world *w, uint64_t end)
 {
     Sluice__StreamTrim m = SLUICE__STREAM_TRIM__INIT;
+    m.force = true;
     m.stream_id = ID(w->stream_id);
     m.offset = end;
     return ask_while_busy(w, leader(w), FRAME_STREAM_TRIM, &m);
@@ -231,6 +232,7 @@ STORY(a_deletion_waits_for_a_slow_store)
 {
     const struct view before = open_with_slow_store(w);
     Sluice__StreamDelete m = SLUICE__STREAM_DELETE__INIT;
+    m.force = true;
     m.name = TEXT("s");
     client_send(dial(w, 0), FRAME_STREAM_DELETE, &m, NULL, 0);
     for (unsigned i = 0; find_stream(w, "s") != NULL; i++) {

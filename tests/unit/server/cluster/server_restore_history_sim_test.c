@@ -5,6 +5,7 @@
 static void trim_all(struct world *w)
 {
     Sluice__StreamTrim m = SLUICE__STREAM_TRIM__INIT;
+    m.force = true;
     m.stream_id = ID(w->stream_id);
     m.to_end = true;
     ask_leader(w, FRAME_STREAM_TRIM, &m);

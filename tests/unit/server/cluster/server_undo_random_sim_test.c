@@ -10,6 +10,7 @@ static void make_mistake(struct world *w, enum mistake mistake, const struct vie
     Sluice__StreamUpdate update = SLUICE__STREAM_UPDATE__INIT;
     Sluice__Position start = SLUICE__POSITION__INIT;
     Sluice__ApplicationReset reset = SLUICE__APPLICATION_RESET__INIT;
+    trim.force = true;
     uint64_t i = env_random_below(w->env, before->n_shards);
     switch (mistake) {
     case DELETE:

@@ -19,6 +19,7 @@ static void trim_shards(struct world *w)
 {
     for (unsigned i = 0; i < current_stream(w)->n_shards; i++) {
         Sluice__StreamTrim m = SLUICE__STREAM_TRIM__INIT;
+        m.force = true;
         m.stream_id = ID(w->stream_id);
         m.shard = current_stream(w)->shards[i].shard;
         m.to_end = true;

@@ -482,6 +482,7 @@ static const Sluice__KafkaGroupPartition *reset_group(struct world *w, Sluice__P
     change.change = SLUICE__KAFKA_GROUP_CHANGE__CHANGE__RESET;
     change.group = query.group = TEXT("g");
     change.stream = TEXT("s");
+    change.create = true;
     change.start = &start;
     CHECK(decode(ask(w, 0, FRAME_KAFKA_GROUP_CHANGE, &change)).code == 0);
     const struct got *g = ask(w, 0, FRAME_KAFKA_GROUPS, &query);

@@ -148,6 +148,7 @@ STORY(an_earlier_point_keeps_the_generation_that_a_pass_has_replaced)
     write_keys(c, 0, 0, PER_BATCH, TOMBSTONE);
     await_tiered(w);
     Sluice__StreamDelete deletion = SLUICE__STREAM_DELETE__INIT;
+    deletion.force = true;
     deletion.name = TEXT("s");
     CHECK(decode(ask(w, 0, FRAME_STREAM_DELETE, &deletion)).code == 0);
     run_ms(w, 30000);

@@ -82,6 +82,7 @@ static int change(struct client *c, const char *stream, Sluice__Position *start)
     m.group = TEXT("g");
     m.stream = TEXT(stream);
     m.start = start;
+    m.create = true;
     m.change = start != NULL ? SLUICE__KAFKA_GROUP_CHANGE__CHANGE__RESET
                              : SLUICE__KAFKA_GROUP_CHANGE__CHANGE__DELETE;
     return request_code(c, FRAME_KAFKA_GROUP_CHANGE, &m);

@@ -62,6 +62,7 @@ static void await_copy(struct world *w, const char *name)
 static void remove_stream(struct world *w, const char *name)
 {
     Sluice__StreamDelete m = SLUICE__STREAM_DELETE__INIT;
+    m.force = true;
     m.name = TEXT(name);
     CHECK(decode(ask(w, any_node(w), FRAME_STREAM_DELETE, &m)).code == 0);
     for (unsigned i = 0; find_stream(w, name) != NULL; i++) {
@@ -151,6 +152,7 @@ static void copied_despite_faults(struct world *w)
     set_passphrase(w, passphrase_key);
     put_batches(w, 300, 30);
     Sluice__StreamTrim trim = SLUICE__STREAM_TRIM__INIT;
+    trim.force = true;
     trim.stream_id = (ProtobufCBinaryData){16, w->stream_id};
     trim.offset = FIRST;
     CHECK(decode(ask(w, await_leader(w, NO_NODE), FRAME_STREAM_TRIM, &trim)).code == 0);
@@ -533,6 +535,7 @@ STORY(an_administrator_copies_in_another_account_and_cannot_read)
     Sluice__StreamDescribe describe = SLUICE__STREAM_DESCRIBE__INIT;
     Sluice__StreamDelete delete = SLUICE__STREAM_DELETE__INIT;
     Sluice__StoreRestore m = copy_request("s", "c");
+    delete.force = true;
     create.account = describe.account = delete.account = m.account = TEXT(TEAM);
     create.name = describe.name = delete.name = m.stream;
     create.shards = 1;

@@ -80,6 +80,7 @@ STORY(an_undeleted_shard_stays_for_a_whole_retention_period)
 {
     put_old_and_new(w);
     Sluice__StreamDelete deletion = SLUICE__STREAM_DELETE__INIT;
+    deletion.force = true;
     deletion.name = TEXT("s");
     CHECK(decode(ask(w, 0, FRAME_STREAM_DELETE, &deletion)).code == 0);
     run_ms(w, 2 * (uint64_t)KEPT_MS);

@@ -300,6 +300,7 @@ STORY(a_deletion_waits_for_the_commit_in_a_closed_shard)
     struct shard *parent = leading_shard(w);
     parent->ready = false; /* rounds skip it, as after an election */
     Sluice__StreamDelete m = SLUICE__STREAM_DELETE__INIT;
+    m.force = true;
     m.name = TEXT("s");
     client_send(dial(w, 0), FRAME_STREAM_DELETE, &m, NULL, 0);
     run_ms(w, 2000);

@@ -1,0 +1,266 @@
+"""Runs the table of losses_table.py. Usage: losses.py SLUICE [OPERATION...]"""
+
+import itertools
+import json
+import os
+import re
+import shlex
+import socket
+import struct
+import subprocess
+import sys
+import tempfile
+import urllib.error
+import urllib.request
+from pathlib import Path
+
+import boto3
+from checks import check, equal, finish, until, wait_for
+from losses_table import OPERATIONS
+
+SLUICE = sys.argv[1]
+TERMINAL = [sys.executable, Path(__file__).parents[2] / "lib/on_terminal.py"]
+RECORDS = 100
+numbers = itertools.count()
+
+
+def run(*words, text=""):
+    done = subprocess.run(
+        words, input=text, capture_output=True, text=True, check=False
+    )
+    return done.returncode, done.stdout + done.stderr
+
+
+def sluice(*words, text=""):
+    status, output = run(SLUICE, *words, text=text)
+    assert status == 0, (words, output)
+    return output
+
+
+def call(request, message):
+    """Returns the HTTP status and the body."""
+    url = f"{os.environ['ADMIN_ENDPOINTS']}/api/{request}"
+    sent = urllib.request.Request(url, json.dumps(message).encode(), {"X-Sluice": "1"})
+    try:
+        with urllib.request.urlopen(sent, timeout=60) as response:
+            return response.status, json.load(response)
+    except urllib.error.HTTPError as e:
+        return e.code, json.load(e)
+
+
+def call_kafka(key, topic, partitions=b""):
+    """Sends version 1 of DeleteTopics or DeleteRecords. Returns the response's only error code."""
+    body = (
+        struct.pack(">hhihih", key, 1, 0, -1, 1, len(topic))
+        + topic.encode()
+        + partitions
+    )
+    host, port = os.environ["KAFKA_BOOTSTRAP_SERVERS"].rsplit(":", 1)
+    with (
+        socket.create_connection((host, int(port)), 60) as s,
+        s.makefile("rb") as response,
+    ):
+        s.sendall(struct.pack(">i", len(body) + 4) + body + struct.pack(">i", 12000))
+        return int.from_bytes(
+            response.read(int.from_bytes(response.read(4), "big"))[-2:], "big"
+        )
+
+
+class World:
+    """The objects of one attempt. The table names its methods as steps."""
+
+    def __init__(self, operation, steps):
+        self.operation, self.name = operation, f"n{next(numbers)}x"
+        for step in [*operation.setup, *steps]:
+            if " " in step:
+                sluice(*self.split(step))
+            else:
+                getattr(self, step)()
+        self.before = self.probe()
+
+    def fill_in(self, text):
+        return text.replace("NAME", self.name)
+
+    def split(self, command):
+        return shlex.split(self.fill_in(command))
+
+    def probe(self):
+        status, output = run(SLUICE, *self.split(self.operation.probe))
+        return status == 0 and bool(
+            re.search(self.fill_in(self.operation.pattern), output)
+        )
+
+    def has_changed(self):
+        return self.probe() != self.before
+
+    def attempt(self, path, option=None, answer="y"):
+        """Returns whether the operation reports success, and its output."""
+        o = self.operation
+        if path == "api":
+            request, message = o.api
+            message = getattr(self, message)() if isinstance(message, str) else message
+            field = {None: None, "--create": "create"}.get(option, "force")
+            message = json.loads(self.fill_in(json.dumps(message))) | (
+                {field: True} if field else {}
+            )
+            status, body = call(request, message)
+            return status == 200, body
+        words = ["sql", self.fill_in(o.sql)] if path == "sql" else self.split(o.command)
+        prefix = [*TERMINAL, answer] if path == "terminal" else []
+        status, output = run(*prefix, SLUICE, *words, *([option] if option else []))
+        assert status in (0, 1), (words, output)
+        return status == 0, output
+
+    def put_records(self):
+        sluice(
+            "put",
+            self.name,
+            text="".join(f"record {os.urandom(20).hex()}\n" for _ in range(RECORDS)),
+        )
+
+    def put_input(self):
+        sluice("put", self.name + "_in", text='{"v": 1}\n')
+
+    def await_view(self):
+        wait_for("the view's row", 60, lambda: run(SLUICE, "get", self.name)[1].strip())
+
+    def create_application(self):
+        call("stream_create", {"name": "@" + self.name, "shards": 1})
+
+    def join_application(self):
+        self.create_application()
+        sync = {
+            "stream": "@" + self.name,
+            "worker": "w",
+            "streams": [self.name],
+            "lease_ms": 600000,
+        }
+        wait_for("an instance", 10, lambda: call("application_sync", sync)[0] == 200)
+
+    def import_material(self):
+        with tempfile.NamedTemporaryFile() as material:
+            material.write(os.urandom(32))
+            material.flush()
+            sluice("key", "import", "alias/" + self.name, material.name)
+
+    def set_policy(self):
+        statement = {"Effect": "Allow", "Action": "kinesis:GetRecords", "Resource": "*"}
+        sluice(
+            "policy", "set", self.name, "-", text=json.dumps({"Statement": statement})
+        )
+
+    def make_query_edit(self):
+        job = call("job_list", {"kind": "QUERY", "name": self.name})[1]["jobs"][0]
+        job["query"]["text"] = job["query"]["text"].replace(
+            "GROUP BY", "WHERE v > 0 GROUP BY"
+        )
+        return {
+            "change": "UPDATE",
+            "job": {key: job[key] for key in ("kind", "name", "query", "table")},
+        }
+
+    def delete_by_kinesis(self):
+        keys = {"aws_access_key_id": "test", "aws_secret_access_key": "test"}
+        endpoint = os.environ["KINESIS_ENDPOINTS"]
+        client = boto3.client("kinesis", "us-east-1", endpoint_url=endpoint, **keys)
+        client.delete_stream(StreamName=self.name)
+        return True
+
+    def delete_by_kafka(self):
+        return call_kafka(20, self.name) == 0
+
+    def trim_by_kafka(self):
+        error = call_kafka(21, self.name, struct.pack(">iiq", 1, 0, -1))
+        assert error in (0, 7), error  # REQUEST_TIMED_OUT, which clients retry
+        return error == 0
+
+
+def list_paths(o):
+    texts = {"terminal": o.command, "script": o.command, "sql": o.sql, "api": o.api}
+    return [path for path, text in texts.items() if text]
+
+
+def check_done(title, world, outcome):
+    check(f"{title} succeeds", *outcome)
+    check(f"{title} takes effect", until(3, world.has_changed))
+
+
+def run_without_loss(o):
+    for path in list_paths(o):
+        world = World(o, [])
+        check_done(f"{o.name}, {path}", world, world.attempt(path))
+    for path, method in o.others.items():
+        world = World(o, [])
+        check_done(f"{o.name}, {path}", world, (getattr(world, method)(),))
+
+
+def run_with_loss(o, loss):
+    has_yes = o.command and "--yes" in sluice(*o.command.split()[:2], "--help")
+    world = World(o, loss.steps)
+    paths = [path for path in list_paths(o) if path in loss.paths]
+    for path in paths:  # only a loss that --yes accepts can be accepted by an answer
+        succeeds, output = world.attempt(
+            path, answer="n" if loss.waiver == "--yes" else "y"
+        )
+        check(f"{o.name}, {path}: {loss.name} prevents it", not succeeds, output)
+        if path in ("script", "sql") and loss.waiver:
+            check(
+                f"{o.name}, {path}: it names {loss.waiver}",
+                loss.waiver in output,
+                output,
+            )
+    if has_yes and loss.waiver != "--yes":
+        succeeds, output = world.attempt("script", "--yes")
+        check(f"{o.name}: --yes does not accept {loss.name}", not succeeds, output)
+    check(f"{o.name}: with {loss.name}, nothing has changed", not world.has_changed())
+    for path in [path for path in paths if loss.waiver and path in ("script", "api")]:
+        world = world or World(o, loss.steps)
+        check_done(
+            f"{o.name}, {path}, despite {loss.name},",
+            world,
+            world.attempt(path, loss.waiver),
+        )
+        world = None
+
+
+def run_during_pause(operations):
+    """AWS's and Kafka's deletions keep their meaning, and the backup still gets the records."""
+    deleted = []
+    sluice("store", "pause")
+    for o, loss in [
+        (o, loss) for o in operations for loss in o.losses if loss.needs_pause
+    ]:
+        run_with_loss(o, loss)
+        for path, method in o.others.items():
+            world = World(o, loss.steps)
+            is_deletion = method.startswith("delete")
+            equal(
+                f"{o.name}, {path}: only a deletion goes on",
+                getattr(world, method)(),
+                is_deletion,
+            )
+            check(
+                f"{o.name}, {path}: the records are kept",
+                not until(1, world.has_changed),
+            )
+            deleted += [world] if is_deletion else []
+    sluice("store", "resume")
+    url = json.loads(sluice("-o", "json", "store", "describe"))["url"]
+    for world in deleted:
+        check("a waiting deletion ends", until(30, world.has_changed))
+        sluice("cluster", "restore", url, "--stream", world.name)
+        equal(
+            "the backup has its records",
+            sluice("get", world.name).count("record "),
+            RECORDS,
+        )
+
+
+selected = [o for o in OPERATIONS if len(sys.argv) == 2 or o.name in sys.argv[2:]]
+for row in selected:
+    run_without_loss(row)
+    for unnamed in row.losses:
+        if not unnamed.needs_pause:
+            run_with_loss(row, unnamed)
+run_during_pause(selected)
+finish("losses")
