@@ -61,7 +61,7 @@ static void help(void)
            "Each setting can be a flag (--node-id 1), an environment variable (SLUICE_NODE_ID=1) "
            "or a line in\n"
            "FILE (node-id = 1). Flags override environment variables, which override the file.\n\n"
-           "  --config FILE            read settings from FILE\n"
+           "  --config FILE            read settings from FILE, which overrides FILE.defaults\n"
            "  --help                   print this help\n"
            "  --version                print the version\n"
            "  --list-crash-points      list the values of the crash-at setting\n"

@@ -1,7 +1,10 @@
 /* settings_load.c: loads the settings. In order of precedence: flags, environment, configuration
- * file, defaults. */
+ * file, the file's defaults, built-in defaults. */
+#include <errno.h>
+#include <limits.h>
 #include <stdio.h>
 #include <string.h>
+#include <unistd.h>
 
 #include "proto/base.h"
 #include "proto/error.h"
@@ -157,6 +160,16 @@ static int load_flags(struct settings *s, int argc, char **argv, const char **co
     return 0;
 }
 
+/* Loads CONFIG.defaults if it exists. An installer puts settings there that must survive when the
+ * user replaces the configuration file, and that upgraded installations must not get. */
+static int load_file_defaults(struct settings *s, const char *config, char err[256])
+{
+    char path[PATH_MAX + sizeof ".defaults"];
+    snprintf(path, sizeof path, "%s.defaults", config);
+    bool is_absent = access(path, F_OK) != 0 && (errno == ENOENT || errno == ENAMETOOLONG);
+    return is_absent || access(config, F_OK) != 0 ? 0 : settings_load_file(s, path, err);
+}
+
 int settings_load(struct settings *s, int argc, char **argv, char **environment, bool *help,
                   char err[256])
 {
@@ -179,7 +192,8 @@ int settings_load(struct settings *s, int argc, char **argv, char **environment,
     char empty[256] = "", ignored[256] = "";
     int rc = load_flags(NULL, argc, argv, &config, err);
     if (rc == 0 && config != NULL) {
-        rc = settings_load_file(s, config, err);
+        rc = load_file_defaults(s, config, err);
+        rc = rc == 0 ? settings_load_file(s, config, err) : rc;
         snprintf(empty, sizeof empty, "%s", err);
     }
     if (rc == 0) {

@@ -295,7 +295,8 @@ int vault_start(struct vault **out, const struct vault_options *o, char err[VAUL
     if (rc == 0 && v->file.n > 0 && v->file.provider != v->provider->kind && v->file.provider != VAULT_BY_FILE) {
         static const char *const kinds[] = {"an unknown provider", "file", "passphrase", "pkcs11", "kms"};
         snprintf(err, VAULT_TEXT,
-                 "setting vault: the value is %s, but the vault file %.100s was locked by %s",
+                 "setting vault: the value is %s, but the vault file %.100s was locked by %s: "
+                 "restore the node's secret, and its settings vault and vault-secret",
                  v->provider->name, v->path,
                  kinds[v->file.provider < ARRAY_LEN(kinds) ? v->file.provider : 0]);
         rc = SLUICE_E_INVALID;

@@ -99,7 +99,9 @@ static int passphrase_unlock(struct vault_provider *provider, const uint8_t *loc
     struct passphrase *p = container_of(provider, struct passphrase, provider);
     int rc = n == LOCKED ? passphrase_key(p, locked, err) : SLUICE_E_INVALID;
     if (n != LOCKED || (rc == 0 && !crypt_open(p->key, locked + AT_NONCE, (struct crypt_bytes){locked, AT_NONCE}, (struct crypt_bytes){locked + AT_SEALED, n - AT_SEALED}, secret))) {
-        snprintf(err, VAULT_TEXT, "the vault file was locked with another passphrase");
+        snprintf(err, VAULT_TEXT,
+                 "the vault file was locked with another passphrase: restore the original one to "
+                 "the file that the setting vault-secret names");
         rc = SLUICE_E_INVALID;
     }
     return rc;

@@ -244,6 +244,32 @@ static void test_an_open_file_is_locked_by_the_next_provider(void **state)
     world_free(w);
 }
 
+static void test_passphrase_if_new_converts_no_existing_vault(void **state)
+{
+    (void)state;
+    static const char *const first_types[] = {"file", "passphrase-if-new"};
+    for (size_t locked = 0; locked < ARRAY_LEN(first_types); locked++) {
+        struct world *w = world_make();
+        uint8_t before[FILE_BYTES], after[FILE_BYTES];
+        snprintf(w->settings.vault_file, sizeof w->settings.vault_file, "/vault");
+        write_file(w, "/right", "correct horse battery\n", 22);
+        set(w, first_types[locked], locked ? "/right" : "");
+        vault_stop(start_by_settings(w), NULL, NULL);
+        read_file(w, before);
+
+        set(w, "passphrase-if-new", "/right");
+        struct vault *v = start_by_settings(w);
+        assert_non_null(v);
+        vault_stop(v, NULL, NULL);
+        read_file(w, after);
+        assert_memory_equal(before, after, sizeof before);
+        struct vault_file f;
+        assert_int_equal(vault_file_load(w->env, "/vault", &f, w->err), 0);
+        assert_int_equal(f.provider, locked ? VAULT_BY_PASSPHRASE : VAULT_BY_FILE);
+        world_free(w);
+    }
+}
+
 static void test_settings_that_cannot_work_say_why(void **state)
 {
     (void)state;
@@ -360,6 +386,7 @@ int main(void)
         cmocka_unit_test(test_a_pair_that_was_forgotten_opens_nothing),
         cmocka_unit_test(test_only_the_right_passphrase_opens),
         cmocka_unit_test(test_an_open_file_is_locked_by_the_next_provider),
+        cmocka_unit_test(test_passphrase_if_new_converts_no_existing_vault),
         cmocka_unit_test(test_settings_that_cannot_work_say_why),
         cmocka_unit_test(test_an_outage_closes_it_only_after_the_grace),
         cmocka_unit_test(test_a_pair_that_cannot_be_made_closes_nothing),
