@@ -14,6 +14,7 @@
 #include "client/agent/metrics.h"
 #include "client/agent/takeover.h"
 #include "client/common/clock.h"
+#include "client/common/local_key.h"
 #include "proto/base.h"
 #include "proto/internal_stream.h"
 #include "proto/util/err.h"
@@ -33,6 +34,7 @@ struct agent {
     size_t n;
     struct retained_entries retained;
     struct flow_reader reader;
+    struct local_key local_key;
     struct sluice_publisher *publisher;
     int wake_fd;
     bool changed; /* the flows have changed since the last checkpoint */
@@ -215,6 +217,7 @@ static bool open_publisher(struct agent *a)
                                            .rewound = log_rewind,
                                            .user = (void *)s};
     sluice_client_environment(&client);
+    local_key_apply(&a->local_key, "sluice-agent", &client);
     const struct sluice_publisher_options o = {.client = &client,
                                                /* the send queues have their own limits */
                                                .buffered_bytes_max = SIZE_MAX / 4,

@@ -10,6 +10,7 @@
 #include "client/cli/account.h"
 #include "client/cli/printable.h"
 #include "client/cli/request_busy.h"
+#include "client/cli/selection.h"
 #include "client/common/moment.h"
 #include "client/lib/limit_warning.h"
 #include "client/lib/timeouts.h"
@@ -47,6 +48,7 @@ int cli_failed(struct cli *c, const char *what, int code, enum sluice_outcome ou
         }
         cli_print_diagnostic("sluice: %s: %s%s%s%s", what, sluice_error_text(code), message[0] != '\0' ? " (" : "", message, message[0] != '\0' ? ")" : "");
     }
+    hint = code == SLUICE_E_UNAUTHENTICATED && hint[0] == '\0' ? cli_get_login_hint() : hint;
     if (hint[0] != '\0') {
         cli_print_diagnostic("  %s", hint);
     }

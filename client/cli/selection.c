@@ -1,11 +1,13 @@
 /* selection.c: see selection.h. */
 #include "client/cli/selection.h"
 
+#include <errno.h>
 #include <stdlib.h>
 #include <unistd.h>
 
 #include "client/cli/login/login.h"
 #include "client/cli/undo.h"
+#include "client/common/local_key.h"
 #include "client/common/profile.h"
 #include "proto/util/str.h"
 
@@ -13,6 +15,8 @@ static struct {
     const char *option; /* the value of --profile */
     struct profile profile;
     bool uses_aws_profile, is_named;
+    struct local_key local_key; /* its ID is empty unless it is used */
+    bool needs_root;            /* a local key would apply, but this user cannot read it */
 } selection;
 
 int cli_choose_profile(const struct cli *c, const char *name)
@@ -57,6 +61,27 @@ static bool apply_profile(struct cli *c)
     return true;
 }
 
+/* Lets root administer the node of the Debian package without any setup. */
+static void apply_local_key(struct cli *c)
+{
+    struct sluice_client_options o = {.endpoints = c->endpoints};
+    sluice_client_environment(&o);
+    int code = local_key_apply(&selection.local_key, "administrator", &o);
+    selection.needs_root = code == -EACCES;
+    if (code == 0) {
+        setenv(profile_get_variable(PROFILE_ACCESS_KEY), o.access_key, true);
+        setenv(profile_get_variable(PROFILE_SECRET_KEY), o.secret_key, true);
+        c->endpoints = c->endpoints != NULL ? o.endpoints : NULL;
+    }
+}
+
+const char *cli_get_login_hint(void)
+{
+    return selection.needs_root ? "To use this machine's node as its administrator, run the "
+                                  "command with sudo."
+                                : "";
+}
+
 static bool has_option(const struct cli *c, const char *name)
 {
     return cli_has(c, name) && cli_flag(c, name);
@@ -87,6 +112,9 @@ bool cli_select_cluster(struct cli *c)
     /* The key of AWS_PROFILE would look like one that overrides the new login. */
     if (!cli_login_apply(c) && c->command != &cli_login_command) {
         selection.uses_aws_profile = profile_add_aws_key(&selection.profile);
+        if (!selection.uses_aws_profile) {
+            apply_local_key(c);
+        }
     }
     if (selection.uses_aws_profile) {
         export_settings(&selection.profile, PROFILE_ACCESS_KEY);
@@ -124,6 +152,9 @@ void cli_print_program(void)
 struct cli_key cli_get_cluster_key(const struct cli *c)
 {
     char *const *v = selection.profile.values;
+    if (selection.local_key.id[0] != '\0') {
+        return (struct cli_key){selection.local_key.id, selection.local_key.secret};
+    }
     return selection.profile.name != NULL || selection.uses_aws_profile
                ? (struct cli_key){v[PROFILE_ACCESS_KEY], v[PROFILE_SECRET_KEY]}
                : (struct cli_key){c->access_key, c->secret_key};
@@ -134,7 +165,7 @@ bool cli_variable_is_private(const char *entry)
     for (enum profile_setting i = PROFILE_ACCESS_KEY; i < PROFILE_SETTINGS; i++) {
         const char *rest = entry;
         if (str_skip_prefix(&rest, profile_get_variable(i)) && *rest == '=') {
-            return selection.uses_aws_profile;
+            return selection.uses_aws_profile || selection.local_key.id[0] != '\0';
         }
     }
     return false;

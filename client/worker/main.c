@@ -6,6 +6,7 @@
 #include <string.h>
 #include <time.h>
 
+#include "client/common/local_key.h"
 #include "client/worker/delivery/partitioning/partition.h"
 #include "client/worker/worker.h"
 #include "proto/util/err.h"
@@ -78,6 +79,8 @@ int main(int argc, char **argv)
         settings.function.memory_kib = half_kib;
     }
     worker_open(&w, &settings);
+    struct local_key local_key;
+    local_key_apply(&local_key, "sluice-worker", &w.client);
     struct metrics *metrics = NULL;
     if (settings.metrics[0] != '\0' &&
         (metrics = metrics_open(&w, settings.metrics, err)) == NULL) {
