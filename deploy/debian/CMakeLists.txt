@@ -56,6 +56,12 @@ install(FILES sluice.conf DESTINATION /etc/sluice COMPONENT sluice EXCLUDE_FROM_
 install(DIRECTORY DESTINATION /etc/sluice COMPONENT sluice-agent EXCLUDE_FROM_ALL)
 install(FILES user.conf DESTINATION lib/systemd/system/sluice.service.d COMPONENT sluice
     EXCLUDE_FROM_ALL)
+install(PROGRAMS create-secrets create-user DESTINATION lib/sluice COMPONENT sluice
+    EXCLUDE_FROM_ALL)
+foreach(client sluice-worker sluice-agent)
+    install(FILES local-node.conf DESTINATION lib/systemd/system/${client}.service.d
+        COMPONENT sluice EXCLUDE_FROM_ALL)
+endforeach()
 install(FILES README.Debian DESTINATION share/doc/sluice COMPONENT sluice EXCLUDE_FROM_ALL)
 foreach(package ${packages})
     # Must be the last install rule of each package.
@@ -135,6 +141,7 @@ a stream. Takes the configuration of the Kinesis Agent.
 .
 This package has the agent with its service.")
 set(CPACK_DEBIAN_SLUICE-AGENT_PACKAGE_SECTION admin)
+set(CPACK_DEBIAN_SLUICE-AGENT_PACKAGE_DEPENDS adduser)
 set(CPACK_DEBIAN_SLUICE-AGENT_PACKAGE_CONTROL_EXTRA ${CMAKE_CURRENT_SOURCE_DIR}/agent/postinst
     ${CMAKE_CURRENT_SOURCE_DIR}/agent/prerm ${CMAKE_CURRENT_SOURCE_DIR}/agent/postrm)
 

@@ -67,7 +67,7 @@ boot() {
     cp -a /etc/{alternatives,ld.so.cache} "$etc"
     printf '%s::/:/bin/false\n' root:x:0:0 sluice:x:570:570 sluice-worker:x:571:571 \
         haproxy:x:572:572 >"$etc/passwd"
-    printf '%s:\n' root:x:0 haproxy:x:572 >"$etc/group"
+    printf '%s:\n' root:x:0 sluice:x:570 haproxy:x:572 >"$etc/group"
     printf '%s: files\n' hosts passwd group >"$etc/nsswitch.conf"
     printf '%s\n' '127.0.0.1 localhost' '10.0.0.1 a.example a' '10.0.0.2 b.example b' \
         '10.0.0.3 c.example c' '10.0.0.10 sluice.example' '10.0.0.20 s3.example' |
@@ -129,6 +129,12 @@ for name in a b c; do
     check "lists $name.example" says "^${number[$name]} +alive +$name.example:4570"
 done
 check "and reads its record" says '^\{"id": 1, "price": 250\}$'
+for name in a b c; do
+    check "$name.example has no access key in its data" \
+        [ ! -e "$work/$name/lib/sluice/administrator" ]
+    check "and its vault has a passphrase" \
+        [ "$(od -An -tu1 -j 13 -N 1 "$work/$name/lib/sluice/vault")" -eq 2 ]
+done
 check "no other address is opened" on a 'ss -Hltn'
 check "besides the configured one and that of the name" \
     [ "$(awk '{ print $4 }' "$work/out" | cut -d: -f1 | sort -u | xargs)" = '10.0.0.1 127.0.1.1' ]

@@ -1,7 +1,8 @@
 #!/bin/bash
 # Installs, upgrades, removes and purges the Debian packages in a fresh Debian 12, as an
 # administrator would. Data, settings and linked programs survive the upgrade, purge reports what it
-# deletes, and lintian finds no errors.
+# deletes, and lintian finds no errors. A new installation is closed, and keeps its secrets apart
+# from its data; an upgrade, a reinstallation and a moved disk change no vault.
 . "$(dirname "${BASH_SOURCE[0]}")/../common.bash"
 quiet() { "$@" >"$work/said" 2>&1 || { tail -n 20 "$work/said"; return 1; }; }
 
@@ -37,14 +38,15 @@ inside() {
 # There is no systemd, so run the service's command line as the service's user.
 start=$(sed -n 's/^ExecStart=//p' "$repo/deploy/sluice.service")
 node() { # COMMAND: runs it while a node is up
-    inside bash -c "runuser -u sluice -- $start 2>/tmp/log & node=\$!
+    inside bash -c ": >/tmp/log; runuser -u sluice -- $start 2>/tmp/log & node=\$!
         for i in \$(seq 200); do grep -q 'is ready' /tmp/log && break; sleep 0.1; done
         $1
         status=\$?; kill \$node; wait \$node; [ \$status = 0 ] || tail -n 5 /tmp/log; exit \$status"
 }
 
 # ---- an older version ----------------------------------------------------------------------------
-# As in the releases, its library has another soname and is in the package `libsluice`.
+# As in the releases, its library has another soname and is in the package `libsluice`. Like those
+# before 0.7.0, it creates no secrets.
 old_soname=libsluice.so.0.00000000
 mkdir "$debian/old" "$debian/new"
 cp "${debs[@]}" "$debian/new/"
@@ -58,6 +60,8 @@ for deb in "${debs[@]}"; do
         sed -i 's/^Package: .*/Package: libsluice/' "$work/unpacked/DEBIAN/control"
     fi
     find "$work/unpacked" -name libsluice.so -exec ln -sf $old_soname {} ';'
+    [ ! -e "$work/unpacked/DEBIAN/postinst" ] ||
+        sed -i '/create-secrets/d' "$work/unpacked/DEBIAN/postinst"
     dpkg-deb -Znone -b "$work/unpacked" "$debian/old/" >/dev/null
     rm -r "$work/unpacked"
 done
@@ -94,6 +98,7 @@ check "the program finds it" [ "$(inside /all)" = OK ]
 echo 'replace-after-s = 77' >>"$debian/etc/sluice/sluice.conf"
 
 # ---- upgrade, remove, purge ----------------------------------------------------------------------
+cp -a "$debian/var/lib/sluice" "$debian/old-disk"
 must "upgraded, without a question" quiet inside sh -c 'apt-get install -y /new/*.deb </dev/null'
 check "all of them" [ "$(inside dpkg-query -W -f '${Version}\n' "${packages[@]}" | sort -u)" = "$(dpkg-deb -f "${debs[0]}" Version)" ]
 check "the program that was linked before still runs" [ "$(inside /all)" = OK ]
@@ -104,6 +109,10 @@ must "the old library is removed" quiet inside apt-get purge -y libsluice
 check "which leaves the new one" [ "$(inside /relinked)" = OK ]
 check "the settings are as they were changed" grep -qx 'replace-after-s = 77' "$debian/etc/sluice/sluice.conf"
 check "every record is there" node '[ "$(sluice get orders | sort -n | sha256sum)" = "$(seq 1000 | sha256sum)" ]'
+as_nobody='runuser -u nobody -- sluice'
+check "the node stays open" node "$as_nobody stream describe orders >/dev/null"
+check "and keeps its vault" cmp -s "$debian/old-disk/vault" "$debian/var/lib/sluice/vault"
+check "no secret was created" [ "$(ls "$debian/etc/sluice")" = sluice.conf ]
 must "removed" quiet inside apt-get remove -y "${packages[@]}"
 check "the program is gone" [ ! -e "$debian/usr/bin/sluiced" ]
 check "data and settings are not" [ -e "$debian/etc/sluice/sluice.conf" -a -e "$debian/var/lib/sluice/identity" ]
@@ -113,6 +122,103 @@ check "it says what it deletes" grep -q 'Deleting /var/lib/sluice: the records a
 check "and what it does not" grep -qx 'Not deleted, as the package did not bring it: /etc/sluice/node-1.key' "$work/said"
 check "data and settings are gone" [ ! -e "$debian/var/lib/sluice" -a ! -e "$debian/etc/sluice/sluice.conf" ]
 check "nothing else of it is left" [ -z "$(find "$debian/usr" "$debian/etc" "$debian/var/lib/systemd" -name '*sluice*' ! -path "$debian/etc/sluice")" ]
+
+# ---- a new installation --------------------------------------------------------------------------
+data=$debian/var/lib/sluice secrets=$debian/etc/sluice/secrets
+install_new() {
+    quiet inside bash -c 'apt-get install -y /new/sluice_* /new/sluice-{worker,agent}_* </dev/null'
+}
+purge() { quiet inside dpkg --purge sluice sluice-worker sluice-agent; }
+has_records() { node '[ "$(sluice get orders | sort -n)" = "$(seq 100)" ]'; }
+is_closed() { node "! $as_nobody get orders 2>/tmp/refusal && grep -q 'with sudo' /tmp/refusal"; }
+is_refused() { exits 2 inside runuser -u sluice -- timeout 60 sh -c "$start" && says "$1"; }
+attach() { rm -rf "$data" && cp -a "$debian/$1" "$data"; } # DISK
+restore_secrets() {
+    sed -n '/^rm -rf .etc.sluice.secrets/,/^systemctl/p' "$repo/deploy/manual/install/install.md" |
+        grep -v ^systemctl | inside bash -e
+}
+# prepare SERVICE: prints the command that systemd runs before it starts the service.
+prepare() {
+    sed -n "s/%p/$1/; s/^ExecStartPre=-+//p" "$usr/lib/systemd/system/$1.service.d/local-node.conf"
+}
+
+must "a new installation" install_new
+check "names its secrets for the backup" grep -q 'Back up /etc/sluice/secrets' "$work/said"
+check "root uses the node" node 'sluice stream create orders && seq 100 | sluice put orders'
+check "other users cannot" is_closed
+check "the key is not sent to another address" node '! sluice --endpoint 127.1:4570 stream list'
+check "nor given to a user's program" node "timeout 60 sluice consume a orders -- \
+    sh -c 'env >/tmp/env; kill \$PPID'; [ -s /tmp/env ] && ! grep AWS_ /tmp/env"
+for secret in "$(<"$secrets/passphrase")" "$(cut -d ' ' -f 2 "$secrets/administrator")"; do
+    check "the data has no secret" exits 1 grep -rqF -- "$secret" "$data"
+done
+cp -a "$data" "$debian/copy"
+# launcher: the start must fail
+check "a copy of the data does not open" exits 2 inside timeout 60 sluiced --data /copy
+check "because its vault is locked" says 'locked by passphrase'
+
+: >"$debian/etc/sluice/worker.conf"
+echo '{"files": {"/tmp/app.log": "logs"}, "checkpointFile": "/tmp/checkpoints",
+    "flows": [{"filePattern": "/tmp/direct.log", "deliveryStream": "direct",
+               "initialPosition": "START_OF_FILE"}]}' >"$debian/etc/sluice/agent.json"
+cat >"$debian/services" <<END
+set -e
+sluice stream create logs
+sluice connection create disk --kind files --address archive
+sluice delivery create direct --to files:direct/ --every 1s
+echo line | tee /tmp/app.log >/tmp/direct.log
+$(prepare sluice-worker)
+$(prepare sluice-agent)
+runuser -u sluice-worker -- sluice-worker --config /etc/sluice/worker.conf --functions off \\
+    --file-directory /tmp &
+runuser -u sluice-agent -- sluice-agent --config /etc/sluice/agent.json &
+timeout 120 sh -c 'until sluice get logs | grep line && grep -rs line /tmp/0*; do sleep 1; done'
+END
+check "the worker and the agent need no setup" quiet node 'bash /services'
+for user in sluice-worker sluice-agent nobody; do
+    inside runuser -u $user -- find /etc/sluice/secrets -type f -readable -printf '%f\n' \
+        >"$work/read"
+    check "$user reads no other secret" [ -z "$(grep -vxE "defaults.conf|$user" "$work/read")" ]
+done
+check "their keys read no records" node 'for name in sluice-worker sluice-agent; do
+    read -r id secret </etc/sluice/secrets/$name
+    AWS_ACCESS_KEY_ID=$id AWS_SECRET_ACCESS_KEY=$secret sluice get orders 2>&1
+    done | grep -c "not authorized" | grep -qx 2'
+mkdir "$debian/backup"
+cp -a "$secrets" "$debian/backup"
+check "a restart of the worker" node "$(prepare sluice-worker)"
+check "keeps its key" diff -r "$secrets" "$debian/backup/secrets"
+echo 'auth = off' >>"$debian/etc/sluice/sluice.conf"
+check "the settings can open the node" node "$as_nobody stream describe orders >/dev/null"
+
+# ---- reinstallations and moved disks -------------------------------------------------------------
+cp -a "$data" "$debian/new-disk"
+must "purged again" purge
+check "which keeps the secrets" grep -q 'Not deleted: /etc/sluice/secrets' "$work/said"
+must "installed again" install_new
+check "with the same secrets" diff -r "$secrets" "$debian/backup/secrets"
+attach new-disk
+check "which open a disk that was not mounted" has_records
+check "for root alone" is_closed
+
+purge && rm -r "$secrets" && attach new-disk
+must "installed on another machine, which has the disk" install_new
+check "no secret is created for it" [ ! -e "$secrets" ]
+check "the node names what is missing" is_refused "restore the node's secret"
+must "the manual's commands restore it" restore_secrets
+check "the records are there" has_records
+check "and the node is closed" is_closed
+
+purge && rm -r "$secrets"
+must "installed on a machine that gets the disk later" install_new
+attach new-disk
+check "the node names the wrong passphrase" is_refused 'another passphrase: restore the original'
+attach old-disk
+check "it opens an older version's disk" node 'sluice get orders | grep -qx 1000'
+check "without changing the vault" cmp -s "$debian/old-disk/vault" "$data/vault"
+attach new-disk
+must "the manual's commands replace the new secrets" restore_secrets
+check "and the records are there" has_records
 
 check "lintian finds no errors" wait $lintian
 started_pids=()
