@@ -1,5 +1,6 @@
 # Three nodes and a worker on one machine: docker compose -f deploy/container/compose.yaml up -d
-# The first start creates certificates in the volume `certificates`. The AWS endpoint is
+# The first start creates certificates in the volume `certificates`, and passphrases in the volume
+# `secrets`. Back up the latter: the records cannot be read without it. The AWS endpoint is
 # https://localhost:4567.
 name: sluice
 x-node: &node
@@ -15,18 +16,28 @@ services:
     <<: *node
     hostname: node-1
     environment: {<<: *environment, SLUICE_NODE_ID: 1}
-    volumes: ["data-1:/var/lib/sluice", "certificates:/var/lib/sluice/certs"]
+    volumes:
+      - data-1:/var/lib/sluice
+      - certificates:/var/lib/sluice/certs
+      - secrets:/var/lib/sluice/secrets
+      - worker-certificate:/var/lib/sluice/worker
     ports: ["127.0.0.1:4567:4567", "127.0.0.1:4571:4571"]
   node-2:
     <<: *node
     hostname: node-2
     environment: {<<: *environment, SLUICE_NODE_ID: 2}
-    volumes: ["data-2:/var/lib/sluice", "certificates:/var/lib/sluice/certs"]
+    volumes:
+      - data-2:/var/lib/sluice
+      - certificates:/var/lib/sluice/certs
+      - secrets:/var/lib/sluice/secrets
   node-3:
     <<: *node
     hostname: node-3
     environment: {<<: *environment, SLUICE_NODE_ID: 3}
-    volumes: ["data-3:/var/lib/sluice", "certificates:/var/lib/sluice/certs"]
+    volumes:
+      - data-3:/var/lib/sluice
+      - certificates:/var/lib/sluice/certs
+      - secrets:/var/lib/sluice/secrets
   worker:
     image: sluice-worker
     restart: unless-stopped
@@ -39,10 +50,12 @@ services:
       test: ["CMD", "curl", "-fsS", "--noproxy", "*", "http://127.0.0.1:4573/health/ready"]
       interval: 5s
       start_period: 2m
-    volumes: ["certificates:/var/lib/sluice/certs"]
+    volumes: ["worker-certificate:/var/lib/sluice/certs:ro"]
 
 volumes:
   certificates:
+  secrets:
+  worker-certificate:
   data-1:
   data-2:
   data-3:

@@ -129,5 +129,5 @@ affinity: {}
 topologySpreadConstraints: []   # default: prefer different zones and machines
 extraEnv: []
 extraEnvFrom: []
-extraVolumes: []       # for example, a secret that unlocks the vault
+extraVolumes: []       # for example, the credentials of the vault's key management service
 extraVolumeMounts: []

@@ -183,7 +183,7 @@ must "the manual's commands start a secure node" at_home follow_manual '--name s
 check "its profile writes" at_home "$sluice" --profile secure put orders <<<tea
 docker stop secure >/dev/null && docker rm secure >/dev/null
 must "the first command replaces the container" \
-    exits 0 bash -ec "$(documented "$manual" '--name secure' | head -n 3)"
+    exits 0 bash -ec "$(documented "$manual" '--name secure' | head -n 4)"
 check "the profile still works" at_home exits 0 "$sluice" --profile secure get orders
 check "and the record has survived" says '^tea$'
 docker rm --force secure >/dev/null
@@ -222,8 +222,12 @@ check "there is an access key for AWS's clients" grep -q AWS_SECRET_ACCESS_KEY= 
 seq 5000 >"$work/records"
 in_node 1 sluice stream create orders --shards 6
 must "records are put" exits 0 in_node 1 sh -c "seq 5000 | sluice put orders"
-check "the command also works in the worker's container" \
-    exits 0 docker exec sluice-worker-1 sluice sql 'SELECT count(*) FROM orders'
+check "the worker runs SQL" exits 0 in_node 1 sluice sql --remote 'SELECT count(*) FROM orders'
+check "with no private key but its own" [ "$(docker exec sluice-worker-1 \
+    find /var/lib/sluice -type f -name '*.key' -printf %f)" = user-worker.key ]
+check "the manual's command saves the secrets" exits 0 env -C "$work" docker compose cp \
+    node-1:/var/lib/sluice/secrets .
+check "of all nodes" [ -s "$work/secrets/node-3.passphrase" ]
 # On a busy machine, the controller may have found its disk slow for a while.
 leads() { [ "$(leaders "$1")" -gt 0 ]; }
 check "node 1 leads shards" until_ok 60 leads 1

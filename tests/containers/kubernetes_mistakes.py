@@ -65,10 +65,12 @@ check_cluster("after a failed scale-down", 4)
 # ---- fewer pods than the volumes have nodes ------------------------------------------------------
 
 shell(f"{UPGRADE} --set replicaCount=5 --wait")
+passphrase = get("secret/sluice-vault")["data"]
 uninstall("sluice")
 check_refusal(f"{INSTALL} --wait", "Set replicaCount=5")
 shell(f"helm uninstall sluice; {INSTALL} --set replicaCount=5 --wait")
 check_cluster("reinstalled", 5)
+equal("with the same passphrase", get("secret/sluice-vault")["data"], passphrase)
 shell(f"{UPGRADE} --set replicaCount=3 --timeout 10m")
 uninstall("sluice")
 shell(f"{INSTALL} --wait")

@@ -8,6 +8,7 @@ from pathlib import Path
 from checks import check, equal, finish, wait_for
 from kubernetes_shell import (
     PAGE,
+    REPO,
     SLUICE,
     UPGRADE,
     check_cluster,
@@ -40,6 +41,10 @@ def next_block(heading: str, language: str = "") -> str:
     block = next(block for block in blocks if block[:2] == (heading, language))
     blocks.remove(block)
     return str(block[2])
+
+
+def is_locked(pod: str) -> bool:
+    return (find_volume(pod) / "data/vault").read_bytes()[13] == 2  # the provider `passphrase`
 
 
 def list_node_uids() -> list[str]:
@@ -100,20 +105,16 @@ kubectl label namespace default --overwrite pod-security.kubernetes.io/enforce=r
 
 # ---- the vault ----
 
-Path("vault.yaml").write_text(next_block("Protect the vault", "yaml"))
-vault = find_volume("sluice-0") / "data/vault"
-unprotected = vault.read_bytes()
 shell(next_block("Protect the vault"))
-check("the vault is converted", vault.read_bytes() != unprotected)
-shell(next_block("Protect the vault"))
+mounted = shell("kubectl exec sluice-0 -c sluice -- cat /chart-passphrase/passphrase")
+equal("the nodes' passphrase is saved", Path("passphrase").read_text(), mounted)
+check("its vault is locked", is_locked("sluice-0"))
 equal("no volume has an access key", list(Path("../volumes").glob("*/data/administrator")), [])
+protect_older_release = next_block("Protect the vault")  # runs at the end
 uids = list_node_uids()
-refusal = shell("helm rollback sluice", status=1)
-check("a rollback names the cause", "is locked by 'passphrase'" in refusal, refusal)
-shell(re.findall(r"run '(.*?)' to cancel it", refusal)[0])
 for values in ("", ",extraEnvFrom[0].configMapRef.name=other"):
     refusal = shell(f"{UPGRADE} --set 'settings.vault=file{values}'", status=1)
-    check("so does an upgrade", "is locked by 'passphrase'" in refusal, refusal)
+    check("an upgrade names the cause", "is locked by 'passphrase'" in refusal, refusal)
 shell(f"{UPGRADE} --set worker.replicaCount=1")
 equal("no node was restarted", list_node_uids(), uids)
 check_cluster("with a passphrase", 3)
@@ -135,6 +136,22 @@ shell("for image in sluice{,-functions}; do docker tag $image registry.example/$
 shell(next_block("Upgrade"))
 shell(next_block("Enlarge the volumes"))
 check_cluster("upgraded", 3)
+uninstall("sluice")
+
+# ---- the vaults of a release from before 0.7.0 ---------------------------------------------------
+
+shell(f"""kubectl delete pvc --all && kubectl delete secret sluice-vault
+git -C {REPO} archive --prefix=released/ 001bb7b34 deploy | tar -x
+helm install sluice released/deploy/kubernetes --wait --set image.tag=latest,worker.image.tag=latest
+{UPGRADE} --wait""")
+equal("an upgrade creates no passphrase", get("secret/sluice-vault"), {})
+check("and converts no vault", not is_locked("sluice-0"))
+shell(protect_older_release)
+check("the vault is converted", is_locked("sluice-0"))
+equal("its access key is deleted", list(find_volume("sluice-0").glob("data/administrator")), [])
+refusal = shell("helm rollback sluice 1", status=1)
+check("a rollback names the cause", "is locked by 'passphrase'" in refusal, refusal)
+shell(re.findall(r"run '(.*?)' to cancel it", refusal)[0])
 uninstall("sluice")
 
 # ---- the page's values, on a tainted machine -----------------------------------------------------

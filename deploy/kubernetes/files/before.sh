@@ -1,5 +1,6 @@
-# Helm hook before an installation, upgrade or rollback: creates the CAs, and drains the nodes that
-# a scale-down will remove. It refuses changes after which the nodes could not work.
+# Helm hook before an installation, upgrade or rollback: creates the CAs and the passphrase of the
+# vaults, and drains the nodes that a scale-down will remove. It refuses changes after which the
+# nodes could not work.
 . /scripts/lib.sh
 nodes_path=/apis/apps/v1/namespaces/$NAMESPACE/statefulsets/$NAME
 
@@ -40,17 +41,35 @@ variable_of() { sed -n "/\"name\": \"$1\"/{n;s/^ *\"value\": \"\(.*\)\"$/\1/p;}"
 # A node converts its vault file only from the type `file`. A pod that has not started may have
 # converted nothing, and must not prevent the rollback of its settings.
 refuse_other_vault() {
+    default="file"
+    [ ! -e $passphrase ] || default=passphrase
+    [ "$VAULT" != default ] || VAULT=$default
     for pod in $(seq 0 $((${present:-$REPLICAS} - 1))); do
         fetch "/api/v1/namespaces/$NAMESPACE/pods/$NAME-$pod" pod
         sed -n '/"containerStatuses"/,$p' "$run/pod" | grep '"started"' >"$run/started" || continue
         ! grep -q false "$run/started" || continue
         [ "$(variable_of SLUICE_VAULT_FILE)" = "$VAULT_FILE" ] || continue
-        locked_by=$(variable_of SLUICE_VAULT | cut -d : -f 1 | sed 's/^http$/https/')
+        locked_by=$(variable_of SLUICE_VAULT | cut -d : -f 1 | sed 's/^http$/https/; s/-if-new$//')
+        [ -n "$locked_by" ] || ! grep -q chart-passphrase "$run/pod" || locked_by=$default
         case $locked_by in "" | file | "$VAULT") continue ;; esac
         refuse "the vault of $NAME-$pod is locked by '$locked_by', so the node could not start" \
             "with the setting vault '$VAULT'. Keep the current vault settings. If this was a" \
             "rollback, Helm has left it pending: run 'helm rollback $RELEASE' to cancel it"
     done
+}
+
+# Only a release without volumes gets a new passphrase. Existing volumes may need a lost one.
+create_passphrase() {
+    claims=$(list_claims "")
+    if [ -z "$claims" ]; then
+        head -c 30 /dev/urandom | base64 >"$run/passphrase"
+        create_secret "$NAME-vault" passphrase
+        log "back up the secret $NAME-vault: the records cannot be read without it"
+    else
+        log "warning: volume claims exist, so the secret $NAME-vault was not created. If their" \
+            "nodes had that secret, restore it. Otherwise, anyone who has a volume can read its" \
+            "records: see 'Protect the vault' in the manual"
+    fi
 }
 
 fetch "$nodes_path" statefulset
@@ -62,6 +81,10 @@ restart="first stop all nodes with 'kubectl delete statefulset $NAME', which kee
 if [ "${present:-0}" -gt 1 ] && [ $had_tls != "$TLS" ]; then
     refuse "nodes with and without TLS cannot work together. To change tls.enabled, $restart"
 fi
+case $VAULT,$VAULT_SECRET in default, | passphrase,)
+    [ -e $passphrase ] || [ -s "$run/scale" ] || create_passphrase
+    ;;
+esac
 [ -z "$VAULT" ] || refuse_other_vault
 labeled=$(list_claims "$removed_label")
 for n in $labeled; do

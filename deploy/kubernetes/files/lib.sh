@@ -4,6 +4,7 @@ set -eu
 umask 077
 trap 'exit 143' TERM # process 1 ignores signals that have no handler
 run=/run/sluice
+passphrase=/chart-passphrase/passphrase # of the secret $NAME-vault, if that exists
 account=/var/run/secrets/kubernetes.io/serviceaccount
 
 log() { printf '%s\n' "$*" >&2; }

@@ -17,6 +17,15 @@ if [ "$TLS" = true ]; then
     export SLUICE_TLS_CERT="$run/node-$number.pem" SLUICE_TLS_KEY="$run/node-$number.key"
     export SLUICE_TLS_CA="$run/ca.pem" SLUICE_TLS_CLIENTS_CA="$run/clients-ca.pem"
 fi
+# in_config SETTING: succeeds if the user's configuration file has it. A variable would override it.
+in_config() { grep -Eqs "^[[:space:]]*$1[[:space:]]*=" "${SLUICE_CONFIG:-/dev/null}"; }
+if [ -e $passphrase ] && [ -z "${SLUICE_VAULT_SECRET:-}" ] && ! in_config vault; then
+    export SLUICE_VAULT="${SLUICE_VAULT:-passphrase-if-new}"
+    case $SLUICE_VAULT in passphrase*) export SLUICE_VAULT_SECRET=$passphrase ;; esac
+fi
+if [ -e "$run/administrator" ] && ! in_config administrator; then
+    export SLUICE_ADMINISTRATOR="${SLUICE_ADMINISTRATOR:-$run/administrator}"
+fi
 if [ -n "${SLUICE_KAFKA:-}" ]; then
     kafka=$(kafka_address)
     export SLUICE_KAFKA_ADVERTISE="${kafka:-$POD_NAME.$HEADLESS:9092}"

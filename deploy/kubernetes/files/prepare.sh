@@ -9,6 +9,11 @@ node_certificates
 
 save_zone
 
+# A new cluster would write the administrator's access key to a volume. The pods use certificates,
+# so this key exists only in memory.
+echo "SLAK$(head -c 10 /dev/urandom | base32) $(head -c 30 /dev/urandom | base64)" \
+    >"$run/administrator"
+
 # The cluster may need this node in order to respond, so the wait has a limit. Nodes that join wait
 # longer, because a busy cluster must still admit them.
 deadline=$(($(date +%s) + 60))

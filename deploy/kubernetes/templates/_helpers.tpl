@@ -138,6 +138,16 @@ type: {{ $type }}
 {{- end }}
 {{- end }}
 
+{{/* The passphrase of new vaults. Only nodes and the Job that creates it may mount this volume. */}}
+{{- define "sluice.passphraseVolume" -}}
+- name: chart-passphrase
+  secret: {secretName: {{ include "sluice.name" . }}-vault, optional: true, defaultMode: 0440, items: [{key: passphrase, path: passphrase}]}
+{{- end }}
+
+{{- define "sluice.passphraseMount" -}}
+- {name: chart-passphrase, mountPath: /chart-passphrase, readOnly: true}
+{{- end }}
+
 {{- define "sluice.mounts" -}}
 - {name: scripts, mountPath: /scripts, readOnly: true}
 - {name: run, mountPath: /run/sluice}

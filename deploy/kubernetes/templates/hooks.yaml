@@ -1,4 +1,4 @@
-{{- /* The "before" hook creates the CAs and drains the nodes that will be removed. The "after" hook
+{{- /* The "before" hook creates the secrets and drains the nodes that will be removed. The "after" hook
 removes those nodes and creates the access key for metrics. */}}
 {{- $name := include "sluice.name" . }}
 {{- $metrics := and .Values.metrics.serviceMonitor.enabled .Values.tls.enabled }}
@@ -8,10 +8,10 @@ removes those nodes and creates the access key for metrics. */}}
 {{- $pods = append $pods (printf "%s-%d" $name .) }}
 {{- $claims = append $claims (printf "data-%s-%d" $name .) }}
 {{- end }}
-{{- /* The type of the vault. It is unknown if extraEnv sets it. */}}
+{{- /* The type of the vault, or "default". It is unknown if extraEnv sets it. */}}
 {{- $settings := .Values.settings | default dict }}
 {{- $unknown := contains "SLUICE_VAULT" (toJson .Values.extraEnv) }}
-{{- $vault := $settings.vault | default "file" | splitList ":" | first | replace "https" "http" | replace "http" "https" }}
+{{- $vault := $settings.vault | default "default" | splitList ":" | first | trimSuffix "-if-new" | replace "https" "http" | replace "http" "https" }}
 {{- range $job, $when := dict "before" "pre-install,pre-upgrade,pre-rollback" "after" (print ($metrics | ternary "post-install," "") "post-upgrade,post-rollback") }}
 {{- with $ }}
 {{- $pod := include "sluice.podValues" (list . $job) | fromJson }}
@@ -92,6 +92,7 @@ spec:
             - {name: AUTHORITIES, value: {{ and .Values.tls.enabled (not .Values.tls.existingSecret) (not .Values.tls.certManager.enabled) | ternary (printf "%s-authorities" $name) "" | quote }}}
             - {name: REPLICAS, value: {{ .Values.replicaCount | quote }}}
             - {name: VAULT, value: {{ $unknown | empty | ternary $vault "" | quote }}}
+            - {name: VAULT_SECRET, value: {{ index $settings "vault-secret" | default "" | quote }}}
             - {name: VAULT_FILE, value: {{ index $settings "vault-file" | default "" | quote }}}
             - {name: METRICS, value: {{ $metrics | quote }}}
             {{- include "sluice.env" . | nindent 12 }}
@@ -100,8 +101,10 @@ spec:
           envFrom: {{ toJson . }}
           {{- end }}
           volumeMounts: {{- include "sluice.mounts" . | nindent 12 }}
+            {{- if eq $job "before" }}{{ include "sluice.passphraseMount" . | nindent 12 }}{{ end }}
             {{- with $pod.extraVolumeMounts }}{{ toYaml . | nindent 12 }}{{ end }}
       volumes: {{- include "sluice.volumes" (list . (printf "%s-%s" $name $job)) | nindent 8 }}
+        {{- if eq $job "before" }}{{ include "sluice.passphraseVolume" . | nindent 8 }}{{ end }}
         {{- with $pod.extraVolumes }}{{ toYaml . | nindent 8 }}{{ end }}
 ---
 {{- end }}

@@ -105,6 +105,7 @@ spec:
             - {name: data, mountPath: /var/lib/sluice}
             - {name: scripts, mountPath: /scripts, readOnly: true}
             - {name: run, mountPath: /run/sluice, readOnly: true}
+            {{- include "sluice.passphraseMount" . | nindent 12 }}
             {{- if (.Values.store).existingClaim }}
             - {name: store, mountPath: /store}
             {{- end }}
@@ -131,6 +132,7 @@ spec:
         - {name: renew, emptyDir: {medium: Memory, sizeLimit: 16Mi}}
         {{- end }}
         {{- include "sluice.volumes" (list . (printf "%s-scripts" $name)) | nindent 8 }}
+        {{- include "sluice.passphraseVolume" . | nindent 8 }}
         {{- with (.Values.store).existingClaim }}
         - {name: store, persistentVolumeClaim: {claimName: {{ . | quote }}}}
         {{- end }}
