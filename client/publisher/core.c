@@ -143,7 +143,7 @@ static void on_writable(struct sluice_producer *p, void *user)
 
 static uint64_t record_lifetime_ms(const struct publisher_core *c)
 {
-    enum { DEFAULT_MS = 30000 };
+    enum { DEFAULT_MS = 120000 };
     return c->options.lifetime_ms != 0 ? c->options.lifetime_ms : DEFAULT_MS;
 }
 

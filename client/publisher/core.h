@@ -11,7 +11,7 @@ struct publisher_core;
 struct sluice_publisher_stream;
 
 struct publisher_core_options {
-    uint64_t lifetime_ms; /* 0: 30 s, not counting transfers */
+    uint64_t lifetime_ms; /* 0: 120 s, not counting transfers */
     unsigned rate_percent;
     bool zstd;
     uint32_t aggregate_bytes; /* size limit of an aggregate; 0 disables aggregation */

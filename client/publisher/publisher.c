@@ -76,11 +76,24 @@ static int enqueue_locked(struct sluice_publisher *p, const struct backlog_recor
     return 0;
 }
 
+/* Callback of the records that have none of their own. Keeps the first error for the next flush. */
+static void keep_unreported_error(const struct sluice_put_result *r, void *user)
+{
+    struct sluice_publisher *p = user;
+    /* A flush's SLUICE_E_TIMEOUT means that records are pending, and callers may retry it. */
+    int none = 0, code = r->code == SLUICE_E_TIMEOUT ? SLUICE_E_UNKNOWN_OUTCOME : r->code;
+    if (code != 0) {
+        __atomic_compare_exchange_n(&p->unreported, &none, code, false, __ATOMIC_RELAXED,
+                                    __ATOMIC_RELAXED);
+    }
+}
+
 int publisher_put(struct sluice_publisher_stream *s, const struct sluice_record *r,
                   const struct batch_extras *x, sluice_put_cb cb, void *user, bool *dropped)
 {
     struct sluice_publisher *p = s->publisher;
-    struct backlog_record head = {.stream = s, .cb = cb, .user = user};
+    struct backlog_record head = {
+        .stream = s, .cb = cb != NULL ? cb : keep_unreported_error, .user = cb != NULL ? user : p};
     size_t cost = backlog_cost(r->key_len, r->data_len, x);
     if (*p->alive == 0) {
         return SLUICE_E_SHUTTING_DOWN;
@@ -318,7 +331,7 @@ int sluice_publisher_flush(struct sluice_publisher *p, uint64_t timeout_ms)
         done = __atomic_load_n(&f->done, __ATOMIC_ACQUIRE) != 0;
     }
     flushing_release(f);
-    return done ? 0 : SLUICE_E_TIMEOUT;
+    return done ? __atomic_exchange_n(&p->unreported, 0, __ATOMIC_RELAXED) : SLUICE_E_TIMEOUT;
 }
 
 /* ---- opening and closing ---- */

@@ -13,7 +13,7 @@
  *           const struct sluice_put_result *done = sluice_future_wait(&f, UINT64_MAX);
  *           ...
  *       }
- *       sluice_publisher_close(p, 10000);
+ *       sluice_publisher_close(p, UINT64_MAX);
  *   }
  *
  * Threads: all functions except sluice_publisher_close() are thread-safe. Callbacks run on the
@@ -56,7 +56,7 @@ struct sluice_publisher_options {
     size_t buffered_bytes_max;
     enum sluice_when_full when_full;
     uint64_t wait_ms; /* longest wait with SLUICE_FULL_WAITS, then SLUICE_E_BUSY; 0: unlimited */
-    /* a record that is not delivered this long after its put fails; 0: 30000, not counting the
+    /* a record that is not delivered this long after its put fails; 0: 120000, not counting the
      * time in which its shard's batches are being transferred */
     uint64_t lifetime_ms;
     unsigned rate_percent; /* as in sluice_producer_options; 0: no limit */
@@ -109,13 +109,15 @@ int sluice_publisher_put_future_extras(struct sluice_publisher_stream *s,
 const struct sluice_put_result *sluice_future_wait(struct sluice_future *f, uint64_t timeout_ms);
 
 /* Waits until every record put so far has an outcome. Returns 0, SLUICE_E_TIMEOUT after timeout_ms
- * (UINT64_MAX: no limit), SLUICE_E_SHUTTING_DOWN, or SLUICE_E_INVALID if called from a callback. */
+ * (UINT64_MAX: no limit), SLUICE_E_SHUTTING_DOWN, or SLUICE_E_INVALID if called from a callback.
+ * If records without a callback or future have failed, the next flush that completes, on any
+ * thread, returns the error of the first one, which is never SLUICE_E_TIMEOUT. */
 int sluice_publisher_flush(struct sluice_publisher *p, uint64_t timeout_ms);
 /* Stops accepting records, flushes for up to timeout_ms, and frees the publisher and its streams.
  * Remaining records complete as rejected if they were never sent, and as unknown otherwise. Blocked
  * puts return SLUICE_E_SHUTTING_DOWN. No other thread may start a call once this one has begun.
- * Returns 0; SLUICE_E_TIMEOUT if records remained; or SLUICE_E_INVALID, with no effect, if called
- * from a callback. */
+ * Returns as sluice_publisher_flush(): SLUICE_E_TIMEOUT if records remained. In a callback it has
+ * no effect. */
 int sluice_publisher_close(struct sluice_publisher *p, uint64_t timeout_ms);
 
 struct sluice_publisher_stats {

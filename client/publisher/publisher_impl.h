@@ -14,6 +14,7 @@ struct sluice_publisher {
     struct sluice_publisher_options options;
     uint32_t started; /* futex word: 1 once the loop's thread has set `code` */
     int code;
+    int unreported; /* atomic: the error of a record without a callback, until a flush returns it */
     /* Fields owned by the loop's thread. */
     uint64_t thread;
     struct sluice_client *client;

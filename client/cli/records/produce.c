@@ -362,7 +362,7 @@ const struct cli_command cli_produce_command = {
       "read frames instead of lines: the key length and data length (4 bytes each, big-endian), "
       "then the key and the data. Records with an empty key are spread evenly"},
      {"unanswered", "N", "stop reading while N records await an outcome (default 65536)"},
-     {"timeout", "DURATION", "stop retrying a record after this time (default 30s)"},
+     {"timeout", "DURATION", "stop retrying a record after this time (default 2m)"},
      {"zstd", NULL, "compress with zstd instead of LZ4"},
      {"aggregate", "SIZE",
       "aggregate records up to this size (default 0: no aggregation). The last field of 'done' is "

@@ -219,7 +219,7 @@ class Producer:
     """Writes 20 numbered orders a second through one `sluice produce`, and keeps the outcomes."""
 
     def __init__(self, stream: str) -> None:
-        command = [SLUICE, "produce", stream, "--keyed"]
+        command = [SLUICE, "produce", stream, "--keyed", "--timeout", "30s"]
         self.process = spawn(stream, command, stdin=subprocess.PIPE, stdout=subprocess.PIPE)
         self.sent = 0
         self.outcomes: list[str] = []

@@ -238,7 +238,15 @@ static void put_to_missing_stream(struct publisher_run *p)
     assert_int_equal(
         sluice_publisher_put_future(sluice_publisher_stream(p->publisher, name), &r, &f), 0);
     assert_string_equal(sluice_future_wait(&f, UINT64_MAX)->message, wanted);
-    assert_int_equal(sluice_publisher_close(p->publisher, 30000), 0);
+
+    /* A flush returns only the failures that no future or callback has reported, and only once. */
+    assert_int_equal(put(s, "k", "with a callback", p), 0);
+    assert_int_equal(sluice_publisher_flush(p->publisher, UINT64_MAX), 0);
+    assert_int_equal(put(s, "k", "without one", NULL), 0);
+    assert_int_equal(sluice_publisher_flush(p->publisher, UINT64_MAX), SLUICE_E_NOT_FOUND);
+    assert_int_equal(sluice_publisher_flush(p->publisher, UINT64_MAX), 0);
+    assert_int_equal(put(s, "k", "without one", NULL), 0);
+    assert_int_equal(sluice_publisher_close(p->publisher, 30000), SLUICE_E_NOT_FOUND);
 }
 
 static void test_futures(void **state)
