@@ -66,6 +66,7 @@ class SluiceStream:
         with sluice.Consumer(self._name, self._name, endpoints=self._address) as consumer:
             records = iter(consumer)
             values = [next(records).data]
+            consumer.acknowledge()
             stopwatch.restart_wall_time()
             values += [record.data for _, record in zip(range(n - 1), records, strict=False)]
             stopwatch.report("consume")

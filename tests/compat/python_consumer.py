@@ -134,9 +134,48 @@ def loops_continue(stream):
 
     fill(stream, 30)
     with sluice.Consumer(stream, stream) as consumer:
-        seen = take(consumer, 5) + asyncio.run(take_async(10)) + take(consumer, 5)
+        seen = take(consumer, 5)
+        consumer.acknowledge()
+        seen += asyncio.run(take_async(10))
+        consumer.acknowledge()
+        seen += take(consumer, 5)
     assert seen == numbers(20)
     assert resumes_at(stream) == 19  # no loop has requested the record after it
+
+
+@scenario(stderr="cannot start another loop")
+def retried_loops_skip_nothing(stream):
+    """Each record fails once, in loops over the consumer and over iterators that are kept."""
+
+    def process(record):
+        attempts.append(record.data)
+        if attempts.count(record.data) == 1:
+            raise ConnectionError
+
+    def loop(records):
+        for record in records:
+            process(record)
+
+    def async_loop(records):
+        async def run():
+            async for record in records:
+                process(record)
+
+        asyncio.run(run())
+
+    fill(stream, 12)
+    attempts = []
+    with sluice.Consumer(stream, stream) as consumer:
+        consumer.redeliver()  # there is no record yet
+        for run, wrap in itertools.product((loop, async_loop), (False, True)):
+            records = (iter if run is loop else aiter)(consumer) if wrap else consumer
+            for _ in range(3):
+                raises(ConnectionError, run, records)
+                assert "consumer.redeliver()" in str(raises(RuntimeError, run, records))
+                consumer.redeliver()
+            del records
+    assert attempts == [data for data in numbers(12) for _ in range(2)][:-1]
+    assert resumes_at(stream) == 11
 
 
 @scenario()
@@ -209,6 +248,7 @@ def forked_consumer(stream):
             assert raises(sluice.Error, next, records).name == "SHUTTING_DOWN"
             sys.exit()  # closes the consumer and runs the exit handlers
         assert os.wait()[1] == 0
+        consumer.acknowledge()
         assert take(records, 4) == numbers(5)[1:]
 
 

@@ -29,11 +29,11 @@ def put_all(producer, stream, n):
     return [producer.put(stream, "k", data) for data in numbers(n)]
 
 
-def in_child(function, *args, method="fork"):
+def in_child(function, *args, method="fork", status=0):
     child = multiprocessing.get_context(method).Process(target=function, args=args)
     child.start()
     child.join()
-    assert child.exitcode == 0, child.exitcode
+    assert child.exitcode == status, child.exitcode
 
 
 @scenario()
@@ -162,7 +162,7 @@ def inherited_future(stream):
 
     in_child(child)
     assert not future.done()
-    producer.close(0)
+    assert raises(sluice.Error, producer.close, 0).name == "SHUTTING_DOWN"
 
 
 def put_and_return(stream):
@@ -215,8 +215,9 @@ def destructor_at_exit(stream):
         def __del__(self):
             assert sys.is_finalizing()
             producer.put(stream, "k", b"late").result()
-            producer.put("missing", "k", b"")
-            producer.close()
+            future = producer.put("missing", "k", b"")
+            raises(sluice.Error, producer.close)
+            assert future.exception(0).name == "NOT_FOUND"
 
     producer = sluice.Producer()
     sys.modules["owner"] = Owner()
@@ -230,9 +231,60 @@ def collected_producer(stream):
     assert all(future.result(0) for future in futures)
 
 
-@scenario(stderr=r"failed to store \d+ records? in stream 'missing'.*NOT_FOUND")
+@scenario(status=1, stderr=r"failed to store \d+ records? in stream 'missing'.*NOT_FOUND.*: 100")
 def ignored_failures(stream):
     put_all(sluice.Producer(), "missing", 100)
+
+
+@scenario(status=3, stderr="unhandled failed puts")
+def ignored_failures_keep_another_status(stream):
+    put_all(sluice.Producer(), "missing", 1)
+    sys.exit(3)
+
+
+@scenario(status=1, stderr="unhandled failed puts")
+def exit_handler_closes_the_producer(stream):
+    producer = sluice.Producer()
+    atexit.register(producer.close)  # Python ignores its exception
+    put_all(producer, "missing", 1)
+
+
+@scenario(stderr="unhandled failed puts")
+def forked_child_ignores_failures(stream):
+    in_child(put_and_return, "missing", status=1)
+
+
+@scenario(stderr="unhandled failed puts")
+def spawned_child_ignores_failures(stream):
+    in_child(put_and_return, "missing", method="spawn", status=1)
+
+
+@scenario(stderr="failed to store")
+def unreported_failures_are_raised_once(stream):
+    async def put_async():
+        await producer.put_async("missing", "k", b"")
+
+    def leave_block():
+        with producer:
+            put_all(producer, "missing", 1)
+
+    producer = sluice.Producer()
+    futures = put_all(producer, "missing", 5)
+    raises(sluice.Error, futures[0].result)
+    assert futures[1].exception() is futures[1].exception()
+    futures[2].add_done_callback(lambda _: None)
+    raises(sluice.Error, asyncio.run, put_async())
+    error = raises(sluice.Error, producer.flush)
+    assert error.name == "NOT_FOUND" and "failed to store 3 records" in str(error), error
+    assert futures[4].exception()
+    producer.flush()
+    with concurrent.futures.ThreadPoolExecutor(1) as other:
+        put_all(producer, "missing", 1)
+        assert other.submit(producer.flush).exception().name == "NOT_FOUND"
+        other.submit(producer.flush).result()
+    raises(sluice.Error, producer.flush)  # the thread that put the record also gets the error
+    assert "1 record," in str(raises(sluice.Error, leave_block))
+    producer.close()
 
 
 @scenario(stored=numbers(100))
@@ -247,10 +299,12 @@ def on_error_gets_the_records(stream):
     assert producer.failed == 100
 
 
-@scenario(stderr="failed to store 1 record .*on_error raised ZeroDivisionError")
+@scenario(stderr="failed to store [12] records? .*on_error raised ZeroDivisionError")
 def on_error_fails(stream):
     with sluice.Producer(on_error=lambda put: 1 / 0) as producer:
         assert producer.put("missing", "k", b"x").exception().name == "NOT_FOUND"
+        producer.put("missing", "k", b"x")
+        raises(sluice.Error, producer.flush)
 
 
 @scenario()
@@ -265,6 +319,7 @@ def logging_to_the_producer(stream):
     logging.getLogger().addHandler(ToStream())
     producer.put("missing", "k", b"x")
     assert b"failed to store 1 record" in until(10, lambda: stored_data(stream))[0]
+    raises(sluice.Error, producer.flush)
 
 
 # ---- callbacks, threads and order ----

@@ -26,7 +26,11 @@ class FailureLog:
         # (stream, error name, outcome is unknown): (number of records, first message)
         self._counts: dict[tuple[str, str, bool], tuple[int, str]] = {}
         self._report_lock = threading.RLock()
-        self._reporting = False
+        self._reporter: int | None = None  # the thread that is logging
+
+    def in_logging_handler(self) -> bool:
+        """Returns True if the caller runs within a report."""
+        return self._reporter == threading.get_ident()
 
     def add(self, stream: str, error: Error, note: str = "") -> None:
         key = stream, error.name, error.unknown
@@ -45,12 +49,12 @@ class FailureLog:
         # The timeout avoids a deadlock if the caller holds the lock of a logging handler.
         if not self._report_lock.acquire(timeout=_LOCK_S):
             return
-        nested, self._reporting = self._reporting, True
+        outer, self._reporter = self._reporter, threading.get_ident()
         try:
-            if not nested:
+            if outer is None:
                 self._log_counts()
         finally:
-            self._reporting = nested
+            self._reporter = outer
             self._report_lock.release()
 
     def _log_counts(self) -> None:

@@ -22,7 +22,7 @@ from collections.abc import Callable, Iterator
 from typing import Any
 
 from . import _native
-from ._errors import Error
+from ._errors import Error, log
 from ._handler import Handler, ShardState
 from .processor import Processor, Shard
 
@@ -36,7 +36,7 @@ class _Batch:
         self.shard = shard
         self.records = records
         self.given = 0  # records that the loop has received
-        self.done = 0  # records after which the loop has requested another
+        self.done = 0  # records that the loop has processed
         self.turn_ends = 0.0
         self._released: queue.SimpleQueue[None] = queue.SimpleQueue()
 
@@ -119,6 +119,24 @@ class Feed(Handler):
     def remove_loop(self, loop: object) -> None:
         self._loops.pop(loop, None)
 
+    def require_finished_record(self) -> None:
+        """Refuses a new loop while the last record is neither acknowledged nor to be redelivered.
+
+        An iterator cannot distinguish ``break`` from an exception in the body of its loop.
+        """
+        batch = self._current
+        if batch is not None and batch.done < batch.given and not self.stopping:
+            log.error(_UNFINISHED)  # a program that retries after any exception would hide it
+            raise RuntimeError(_UNFINISHED)
+
+    def acknowledge(self) -> None:
+        if (batch := self._current) is not None:
+            batch.done = batch.given
+
+    def redeliver(self) -> None:
+        if (batch := self._current) is not None:
+            batch.given = batch.done
+
     def poll(self) -> _native.Record | None:
         """Marks the previous record as processed. Returns the next one if it is ready."""
         while not self.stopping:
@@ -157,29 +175,51 @@ class Feed(Handler):
 
 
 _CONCURRENT = "another thread or task is reading from this consumer; create one consumer for each"
+_UNFINISHED = (
+    "cannot start another loop, because the previous one ended at a record that may not have been "
+    "processed; call consumer.redeliver() to receive that record again, or consumer.acknowledge() "
+    "to continue after it"
+)
 
 
 class Reader:
-    """The iterator of a ``for`` loop."""
+    """The iterator of a ``for`` loop. Unlike a generator, it notices each loop that uses it."""
 
-    def __init__(self, feed: Feed) -> None:
-        self._feed = feed
+    def __init__(self, get_feed: Callable[[], Feed]) -> None:
+        self._get_feed = get_feed
+        self._feed: Feed | None = None
+        self._in_loop = False
         self._news: queue.SimpleQueue[None] = queue.SimpleQueue()
 
-    def records(self) -> Iterator[_native.Record]:
-        feed = self._feed
-        feed.add_loop(self, threading.current_thread())
+    def __iter__(self) -> Reader:
+        self._in_loop = False
+        return self
+
+    def __next__(self) -> _native.Record:
+        feed = self._feed = self._feed or self._get_feed()
         try:
-            while True:
-                while (record := feed.poll()) is not None:
-                    yield record
+            if not self._in_loop:
+                feed.add_loop(self, threading.current_thread())
+                feed.require_finished_record()
+                self._in_loop = True
+            while (record := feed.poll()) is None:
                 if feed.has_ended():
-                    return
-                with feed.waking(lambda: self._news.put(None)) as must_wait:
+                    raise StopIteration
+                with feed.waking(self._wake) as must_wait:
                     if must_wait:
                         self._news.get()
-        finally:
-            feed.remove_loop(self)
+        except BaseException:
+            self.close()
+            raise
+        return record
+
+    def close(self) -> None:
+        if self._feed is not None:
+            self._feed.remove_loop(self)
+            self._in_loop = False
+
+    def _wake(self) -> None:
+        self._news.put(None)
 
 
 class AsyncReader:
@@ -188,10 +228,12 @@ class AsyncReader:
     def __init__(self, get_feed: Callable[[], Feed]) -> None:
         self._get_feed = get_feed
         self._feed: Feed | None = None
+        self._in_loop = False
         self._task: asyncio.Task[Any] | None = None
         self._turn_ends = 0.0
 
     def __aiter__(self) -> AsyncReader:
+        self._in_loop = False
         return self
 
     async def __anext__(self) -> _native.Record:
@@ -200,7 +242,11 @@ class AsyncReader:
         if task is not self._task and task is not None:
             feed.add_loop(self, task)
             self._task = task
+        if not self._in_loop:
+            feed.require_finished_record()
+            self._in_loop = True
         if time.monotonic() >= self._turn_ends:
+            feed.acknowledge()  # also if the task is canceled during the sleep
             await asyncio.sleep(0)  # a backlog must not starve other tasks
             self._turn_ends = time.monotonic() + _TURN_S
         while (record := feed.poll()) is None:

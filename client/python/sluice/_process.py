@@ -3,11 +3,14 @@
 from __future__ import annotations
 
 import atexit
+import contextlib
 import os
 import sys
 import threading
 from typing import Protocol
 
+from . import _unreported
+from ._errors import log
 from ._failures import failures
 
 exiting = False
@@ -51,6 +54,25 @@ def _finish_all() -> None:
         for producer in list(producers):
             producer.finish_at_exit()
         failures.report()
+        if (count := _unreported.count_all()) > 0:
+            log.error("exiting with an error because of unhandled failed puts: %d", count)
+
+
+def _finish_multiprocessing_child() -> None:
+    """Also sets the status of a forked child, whose os._exit() skips the C library's handlers."""
+    from multiprocessing import get_start_method
+
+    error = sys.exc_info()[1]
+    succeeded = error is None or (isinstance(error, SystemExit) and not error.code)
+    _finish_all()
+    if succeeded and _unreported.count_all() > 0 and get_start_method() != "spawn":
+        for thread in threading.enumerate():
+            if not thread.daemon and thread is not threading.current_thread():
+                thread.join()
+        for output in (sys.stdout, sys.stderr):
+            with contextlib.suppress(AttributeError, OSError, ValueError):
+                output.flush()
+        os._exit(1)
 
 
 def _abandon_all() -> None:
@@ -71,7 +93,7 @@ def _watch_multiprocessing() -> None:
     from multiprocessing import parent_process, util
 
     def add_finalizer(_: object) -> None:
-        util.Finalize(None, _finish_all, exitpriority=-1000)
+        util.Finalize(None, _finish_multiprocessing_child, exitpriority=-1000)
 
     if parent_process() is not None:
         add_finalizer(None)

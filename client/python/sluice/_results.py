@@ -11,6 +11,7 @@ from typing import Any, NamedTuple
 from . import _native
 from ._errors import Error, shutting_down
 from ._extras import Header, Key
+from ._unreported import ThreadFailures
 
 
 class PutResult(NamedTuple):
@@ -50,6 +51,7 @@ class PutFuture(_native.PutState, concurrent.futures.Future[PutResult]):
     """
 
     _pid: int | None = None  # the process that completes the future
+    _unreported: ThreadFailures | None = None  # counts the failure until the program reads it
 
     def __await__(self) -> Generator[Any, None, PutResult]:
         self._check_process()
@@ -58,14 +60,17 @@ class PutFuture(_native.PutState, concurrent.futures.Future[PutResult]):
     def result(self, timeout: float | None = None) -> PutResult:
         if self._acknowledged:
             return PutResult._make(self._get_result_fields())
-        self._check_process()
-        return super().result(timeout)
+        self.exception(timeout)
+        return super().result(0)
 
     def exception(self, timeout: float | None = None) -> BaseException | None:
         if self._acknowledged:
             return None
         self._check_process()
-        return super().exception(timeout)
+        error = super().exception(timeout)
+        if (failures := vars(self).pop("_unreported", None)) is not None:
+            failures.remove_one()
+        return error
 
     def cancel(self) -> bool:
         return False

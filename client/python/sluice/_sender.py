@@ -28,8 +28,9 @@ from ._errors import Error, log, shutting_down
 from ._extras import Extras, Key, encode
 from ._failures import failures
 from ._results import FailedPut, PutFuture, PutResult
+from ._unreported import UnreportedFailures
 
-CLOSE_S = 30.0
+CLOSE_S = 120.0  # the default lifetime of a record
 INTERRUPTED_STALL_S = 3.0  # after Ctrl-C, how long closing waits without an acknowledgement
 _QUIET_EXIT_S = 2.0  # how long the exit waits before it logs why
 _ABORT_S = 5.0  # how long an aborted close waits for running callbacks
@@ -66,6 +67,7 @@ class Sender:
         self.closing = False
         self.inherited = False
         self.failed = 0
+        self._unreported = UnreportedFailures()
         self._native, wake_fd = _native.producer_open(
             options.endpoints,
             options.profile,
@@ -185,6 +187,11 @@ class Sender:
         finally:
             failures.report()
 
+    def raise_unreported(self) -> None:
+        """Raises the unreported failures, unless the package itself would catch the exception."""
+        if not (self.inherited or self.on_result_thread() or failures.in_logging_handler()):
+            self._unreported.raise_if_any()
+
     def _wait_for_outcomes(self, deadline: float) -> bool:
         """Flushes without the result thread, so no futures are completed."""
         while _native.producer_admit(self._native) != 0:
@@ -276,7 +283,8 @@ class Sender:
                 name, text = _native.error_name(code)
                 message = detail.decode(errors="replace") if detail else text
                 error = Error(code, name, message, unknown)
-                self._report_failure(future._stream, record, error)
+                if not self._report_failure(future._stream, record, error):
+                    future._unreported = self._unreported.add(future._thread, future._stream, error)
                 future.set_exception(error)
         finally:
             self._pending.discard(future)
@@ -302,11 +310,12 @@ class Sender:
 
     def _report_failure(
         self, stream: str, record: tuple[Key, bytes, int | None, Extras] | None, error: Error
-    ) -> None:
+    ) -> bool:
+        """Returns True if ``on_error`` has handled the failure. Otherwise it is logged."""
         self.failed += 1
         if self._options.on_error is None or record is None:
             failures.add(stream, error)
-            return
+            return False
         key, data, explicit_hash_key, extras = record
         failed = FailedPut(stream, key, data, explicit_hash_key, error)
         failed.headers, failed.timestamp_ms, failed.null_value = extras
@@ -314,3 +323,5 @@ class Sender:
             require_finished(self._options.on_error(failed))
         except BaseException as e:  # noqa: BLE001 (the failure is logged instead)
             failures.add(stream, error, f"; on_error raised {e!r}")
+            return False
+        return True

@@ -31,8 +31,8 @@ class Consumer(Worker):
     checkpointed, the record is delivered again, to this or another instance. Use ``async for`` in
     asyncio, or ``run`` with a Processor to process shards in parallel and to checkpoint manually.
 
-    A second loop continues after the last record of the first. Only one thread or task may iterate
-    at a time.
+    After ``break`` or an exception, call ``acknowledge`` or ``redeliver`` before the next loop,
+    which otherwise raises RuntimeError. Only one thread or task may iterate at a time.
     """
 
     def __init__(
@@ -118,19 +118,33 @@ class Consumer(Worker):
     # ---- iteration over records ----
 
     def __iter__(self) -> Iterator[_native.Record]:
-        yield from Reader(self._get_feed()).records()
+        return Reader(self._get_feed)
 
     def __aiter__(self) -> AsyncIterator[_native.Record]:
         return AsyncReader(self._get_feed)
+
+    def acknowledge(self) -> None:
+        """Marks the last record of a loop as processed, as a request for the next one does."""
+        if (feed := self._find_feed()) is not None:
+            feed.acknowledge()
+
+    def redeliver(self) -> None:
+        """Delivers the last record of a loop again, unless it is marked as processed."""
+        if (feed := self._find_feed()) is not None:
+            feed.redeliver()
+
+    def _find_feed(self) -> Feed | None:
+        instance = self._own_instance()
+        handler = None if instance is None else instance.handler
+        return handler if isinstance(handler, Feed) else None
 
     def _get_feed(self) -> Feed:
         """Returns the feed of an earlier loop, or starts the consumer with a new one."""
         if self._manual:
             raise ValueError("manual checkpoints need a processor")
         with _process.start_lock:
-            instance = self._own_instance()
-            if instance is not None and isinstance(instance.handler, Feed):
-                return instance.handler
+            if (feed := self._find_feed()) is not None:
+                return feed
             feed = Feed()
             self._begin(feed, self._options._replace(threads=FEED_THREADS))
         # No loop can read from a consumer that is unreachable, so its shards are released.

@@ -28,8 +28,12 @@ class Producer:
     preserved. Use one producer for the whole program, and close it to deliver buffered records.
     They are also delivered if the producer is garbage-collected or the program exits normally.
 
-    Failed puts are logged to the logger "sluice", or passed to ``on_error``. In a forked child the
-    producer starts empty, with connections of its own; the parent delivers its earlier records.
+    Failed puts are logged to the logger "sluice", or passed to ``on_error``. A failure that neither
+    ``on_error`` nor its future has reported is raised by ``flush`` or ``close``, or else changes
+    the program's exit status from 0 to 1.
+
+    In a forked child the producer starts empty, with connections of its own; the parent delivers
+    its earlier records.
     """
 
     def __init__(
@@ -51,7 +55,7 @@ class Producer:
         buffered_bytes   limit on records without an outcome; at the limit, ``put`` waits for free
                          space or fails with BUSY, according to ``when_full``
         lifetime_s       delivery timeout of a record, counted from when it enters the buffer;
-                         None: 30 s, not counting the time of transfers that advance
+                         None: 120 s, not counting the time of transfers that advance
         rate_percent     share of a shard's write limit that this producer may use; 0: all of it
         aggregate_bytes  maximum size of an aggregated record in AWS's KPL format; 0: no aggregation
         compression      zstd makes smaller batches than LZ4, and costs more CPU time
@@ -150,12 +154,14 @@ class Producer:
     def flush(self, timeout_s: float | None = None) -> None:
         """Waits until the futures of all earlier puts are done and their callbacks have run.
 
-        Raises Error with the name TIMEOUT after ``timeout_s``. Failed puts do not raise here; see
-        ``failed``. In a future's callback it waits only until the outcomes are determined.
+        Raises Error for the failed puts that neither ``on_error`` nor their futures have reported,
+        or with the name TIMEOUT after ``timeout_s``. In a future's callback it waits only until the
+        outcomes are determined, and does not raise failed puts.
         """
         sender = self._sender
         if not sender.inherited and not sender.flush(timeout_s):
             raise Error(17, "TIMEOUT", f"records are still pending after {timeout_s} s", True)
+        sender.raise_unreported()
 
     @property
     def failed(self) -> int:
@@ -169,9 +175,11 @@ class Producer:
     def close(self, timeout_s: float | None = CLOSE_S) -> None:
         """Delivers buffered records for up to ``timeout_s``, then completes every future.
 
-        Any thread may call it. In a future's callback it returns without waiting.
+        Raises failed puts as ``flush`` does. Any thread may call it. In a future's callback it
+        returns without waiting.
         """
         self._sender.close(timeout_s)
+        self._sender.raise_unreported()
 
     def __enter__(self) -> Self:
         return self

@@ -13,6 +13,7 @@
 struct py_future {
     PyObject ob_base;
     PyObject *stream, *record, *callback; /* each may be NULL */
+    unsigned long thread;                 /* threading.get_ident() of the put's caller */
     char compact;                         /* pending, and not expanded */
     char acknowledged;
     struct native_acknowledgement result;
@@ -30,6 +31,7 @@ PyObject *native_future_create(PyObject *type, PyObject *stream, PyObject *recor
     if (f != NULL) {
         f->stream = Py_NewRef(stream);
         f->record = Py_NewRef(record);
+        f->thread = PyThread_get_thread_ident();
         f->compact = true;
     }
     return (PyObject *)f;
@@ -138,6 +140,7 @@ bool native_future_init_type(PyObject *module)
         {"_stream", T_OBJECT, offsetof(struct py_future, stream), READONLY, NULL},
         {"_record", T_OBJECT, offsetof(struct py_future, record), 0, NULL},
         {"_callback", T_OBJECT, offsetof(struct py_future, callback), READONLY, NULL},
+        {"_thread", T_ULONG, offsetof(struct py_future, thread), READONLY, NULL},
         {"_compact", T_BOOL, offsetof(struct py_future, compact), 0, NULL},
         {"_acknowledged", T_BOOL, offsetof(struct py_future, acknowledged), READONLY, NULL},
         {0},

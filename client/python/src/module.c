@@ -77,7 +77,28 @@ static PyObject *error_name(PyObject *self, PyObject *code)
     return Py_BuildValue("ss", sluice_error_name((int)value), sluice_error_text((int)value));
 }
 
+static void replace_success_status(int status, void *fails)
+{
+    if (status == 0 && *(const bool *)fails) {
+        exit(1); /* glibc continues with the remaining exit handlers */
+    }
+}
+
+/* set_exit_failure(fails): sets whether the process exits with 1 instead of 0. Python's own exit
+ * handlers could only do that with os._exit(), which would discard the buffers of open files. */
+static PyObject *set_exit_failure(PyObject *self, PyObject *value)
+{
+    (void)self;
+    static bool fails, is_registered;
+    fails = value == Py_True;
+    if (fails && !is_registered) {
+        is_registered = on_exit(replace_success_status, &fails) == 0;
+    }
+    Py_RETURN_NONE;
+}
+
 static PyMethodDef methods[] = {
+    {"set_exit_failure", set_exit_failure, METH_O, NULL},
     {"set_error", set_error, METH_O, NULL},
     {"error_name", error_name, METH_O, NULL},
     {NULL, NULL, 0, NULL},
