@@ -107,18 +107,12 @@ static void write_metrics(struct agent *a, uint64_t now)
     a->metrics_due_ms = now + METRICS_MS;
 }
 
-/* Logs newly rejected records, and logs when the flow's stream stops or resumes accepting
- * records. */
+/* Logs when the flow's stream stops or resumes accepting records. */
 static void log_send_errors(struct flow *f, uint64_t now)
 {
     const struct send_queue *w = &f->queue;
     bool delivery = internal_stream_is(f->settings->stream, INTERNAL_DIRECT_PUTS);
     const char *kind = delivery ? "delivery" : "stream", *name = f->settings->stream + delivery;
-    if (w->refused != f->logged_rejected) {
-        agent_log("%s %s permanently rejected %llu records: %s", kind, name,
-                  (unsigned long long)(w->refused - f->logged_rejected), w->err);
-        f->logged_rejected = w->refused;
-    }
     if (w->stuck && (!f->logged_stuck || now - f->told_ms > WARN_REPEAT_MS)) {
         agent_log("%s %s is not accepting records: %s. They are buffered and will be retried", kind,
                   name, w->err);

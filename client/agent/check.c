@@ -66,7 +66,7 @@ static void explain_flow(const struct flow_settings *s, size_t i, struct strbuf 
     }
     strbuf_printf(out, " to %s %s\n", delivery ? "delivery" : "stream", s->stream + delivery);
     strbuf_printf(out, "  Files that exist when the agent first starts are read from their %s.\n",
-                  s->from_start ? "beginning" : "end");
+                  s->from_end ? "end" : "beginning");
     for (size_t k = 0; k < s->n_excludes; k++) {
         strbuf_printf(out, "  Files that match %s are excluded.\n", s->excludes[k]);
     }

@@ -49,21 +49,23 @@ enum convert_result convert_text(struct convert *c, const struct record_origin *
                                  const char *p, size_t n, const char **out, size_t *out_n)
 {
     struct record_origin from = *origin;
+    enum convert_result result = CONVERT_DONE;
     from.host = c->host;
     for (size_t i = 0; i < c->n; i++) {
         struct strbuf *made = &c->outputs[i % 2];
         strbuf_truncate(made, 0);
         enum convert_result done = step_run(&c->steps[i], &from, p, n, made);
-        if (done != CONVERT_DONE) {
+        if (done == CONVERT_DROPPED) {
             return done;
         }
+        result = done != CONVERT_DONE ? done : result;
         from.csv_layout = c->steps[i].values != NULL ? NULL : from.csv_layout;
         p = made->data;
         n = made->len;
     }
     *out = p;
     *out_n = n;
-    return CONVERT_DONE;
+    return result;
 }
 
 bool convert_needs_container(const struct convert *c)

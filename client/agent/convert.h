@@ -14,7 +14,7 @@ struct convert;
 enum convert_result {
     CONVERT_DONE,
     CONVERT_DROPPED, /* filtered out by KEEP or DROP */
-    /* LOGTOJSON cannot parse the line, which is skipped as in the Kinesis Agent */
+    /* LOGTOJSON or CSVTOJSON cannot parse the line, and has wrapped it as {"unparsed": LINE} */
     CONVERT_UNMATCHED
 };
 
@@ -32,14 +32,15 @@ struct record_origin { /* where a record was read */
     const char *container_names; /* see container_names.h; may be NULL */
     const char *stream, *time;   /* of an entry in a container's log; stream is NULL for others */
     const struct csv_layout
-        *csv_layout; /* the file's header, for the first CSVTOJSON; may be NULL */
+        *csv_layout;   /* the file's header, for the first CSVTOJSON; may be NULL */
+    bool is_csv_title; /* the record is above that header, and is not a row */
 };
 
 /* Creates a converter from the JSON array `options`, which must outlive it. `host` is this
  * machine's name. Returns NULL and fills e on error. */
 struct convert *convert_open(const json_t *options, const char *host, struct convert_error *e);
 void convert_close(struct convert *c); /* accepts NULL */
-/* Converts one record of n bytes. On CONVERT_DONE, sets *out and *out_n,
+/* Converts one record of n bytes. Unless it is dropped, sets *out and *out_n,
  * which are valid until the next call. */
 enum convert_result convert_text(struct convert *c, const struct record_origin *origin,
                                  const char *p, size_t n, const char **out, size_t *out_n);

@@ -183,8 +183,8 @@ static bool repeats_skipped_line(const struct csv_header *h, const struct strbuf
     return false;
 }
 
-bool csv_header_filter(struct logfile *c, uint64_t position, const struct strbuf *record,
-                       const char **reason)
+enum csv_line csv_header_classify(struct logfile *c, uint64_t position, const struct strbuf *record,
+                                  const char **reason)
 {
     struct csv_header *h = c->csv_header;
     struct csv_layout layout = {0};
@@ -192,17 +192,18 @@ bool csv_header_filter(struct logfile *c, uint64_t position, const struct strbuf
     if (is_above_header || csv_layout_is_possible(h->step, record->data)) {
         layout = csv_layout_parse(h->step, record->data, record->len);
     }
-    bool omitted = true;
+    enum csv_line kind = CSV_LINE_OMITTED;
     if (is_header(&layout) && h->expected) {
         swap_layout(h, &layout);
         c->read.header_position = position;
         *reason = "the line is a CSV header";
     } else if (is_above_header && (layout.filled < 2 || layout.columns < h->layout.columns)) {
+        kind = layout.filled > 0 ? CSV_LINE_TITLE : CSV_LINE_OMITTED;
         *reason = "the line is a title above the CSV header";
     } else if (repeats_skipped_line(h, record)) {
         *reason = "the line repeats one that skipHeaderLines omits";
     } else {
-        omitted = false;
+        kind = CSV_LINE_ROW;
         *reason = NULL;
         if (is_header(&layout)) {
             *reason = "the line looks like a header, but is sent as data and does not reorder the "
@@ -222,5 +223,5 @@ bool csv_header_filter(struct logfile *c, uint64_t position, const struct strbuf
         }
     }
     free(layout.fields);
-    return omitted;
+    return kind;
 }

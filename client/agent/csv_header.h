@@ -21,13 +21,19 @@ struct csv_header {
     bool complete;          /* the file's first header or complete row has been read */
 };
 
+enum csv_line {
+    CSV_LINE_ROW,
+    CSV_LINE_TITLE,  /* text above the header that does not have its columns */
+    CSV_LINE_OMITTED /* a header, empty columns above it, or a repeat of a skipped line */
+};
+
 /* Sets c->csv_header for the read position of the open log file c, unless it is set already or the
  * flow has no CSV files. Returns false if the file cannot be read now. */
 bool csv_header_load(const struct flow *f, struct logfile *c);
 void csv_header_free(struct csv_header *h); /* accepts NULL */
-/* Checks the decoded record at offset `position` of c, and applies it if it is a header. Returns
- * true if the record is not data. Sets *reason to a message about the record, or to NULL. */
-bool csv_header_filter(struct logfile *c, uint64_t position, const struct strbuf *record,
-                       const char **reason);
+/* Checks the decoded record at offset `position` of c, and applies it if it is a header. Sets
+ * *reason to a message about the record, or to NULL. */
+enum csv_line csv_header_classify(struct logfile *c, uint64_t position, const struct strbuf *record,
+                                  const char **reason);
 
 #endif

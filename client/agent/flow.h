@@ -58,7 +58,6 @@ struct flow {
     struct flow_counts counts;
     uint64_t told_ms, unreadable_logged_ms, unreadable_due_ms;
     unsigned unreadable_logs;
-    uint64_t logged_rejected;
     bool logged_stuck;
 };
 

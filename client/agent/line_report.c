@@ -15,7 +15,7 @@ struct line_reports { /* the reports of one issue in the current interval */
 };
 
 static const char *const labels[LINE_ISSUES] = {
-    [LINE_FILTERED] = "filtered",         [LINE_UNMATCHED] = "skipped",
+    [LINE_FILTERED] = "filtered",         [LINE_UNMATCHED] = "unparsed",
     [LINE_TRUNCATED] = "truncated",       [LINE_SPLIT] = "split",
     [LINE_MISENCODED] = "wrong encoding", [LINE_MALFORMED] = "wrong format",
     [LINE_REJECTED] = "rejected"};

@@ -10,12 +10,12 @@
 
 enum line_issue {
     LINE_FILTERED,   /* omitted on purpose: KEEP, DROP, a header line or a blank line */
-    LINE_UNMATCHED,  /* omitted because LOGTOJSON cannot parse it */
-    LINE_TRUNCATED,  /* longer than a record may be */
-    LINE_SPLIT,      /* sent as several records, because its parts could not be joined */
+    LINE_UNMATCHED,  /* sent as "unparsed", because LOGTOJSON or CSVTOJSON cannot parse it */
+    LINE_TRUNCATED,  /* longer than a record may be, with truncatedRecordTerminator */
+    LINE_SPLIT,      /* sent as several records, because it is too long or incomplete */
     LINE_MISENCODED, /* sent, but not valid in the file's encoding */
     LINE_MALFORMED,  /* sent, but not in the configured format */
-    LINE_REJECTED,   /* permanently rejected by the stream */
+    LINE_REJECTED,   /* rejected by the stream as invalid or too large, and retried */
     LINE_ISSUES
 };
 

@@ -9,17 +9,18 @@
 /* program name and pid; absent in "message repeated" lines */
 /* optional <facility.priority>, as FreeBSD writes it */
 #define TAG "(?:([^\\s:\\[]+)(?:\\[(\\d+)\\])?: ?)?"
-#define FACILITY "(?:<\\d+\\.\\d+> )?"
+#define FACILITY "(?:(<\\d+\\.\\d+>) )?"
 #define MESSAGE "((?s:.*))" /* the rest of the record, which may span lines */
 
 const struct log_format log_formats[] = {
     {"COMMONAPACHELOG",
-     ACCESS "(?: .*)?",
-     {"host", "ident", "authuser", "datetime", "request", "response", "bytes"},
+     ACCESS "(?: (.*))?",
+     {"host", "ident", "authuser", "datetime", "request", "response", "bytes", ""},
      true},
     {"COMBINEDAPACHELOG",
-     ACCESS " " QUOTED " " QUOTED "(?: .*)?",
-     {"host", "ident", "authuser", "datetime", "request", "response", "bytes", "referer", "agent"},
+     ACCESS " " QUOTED " " QUOTED "(?: (.*))?",
+     {"host", "ident", "authuser", "datetime", "request", "response", "bytes", "referer", "agent",
+      ""},
      true},
     {"APACHEERRORLOG",
      "\\[([^\\]]+)\\] \\[(?:([\\w.-]*):)?(\\w+)\\](?: \\[pid (\\d+)(?::tid (\\d+))?\\])?"
@@ -27,14 +28,14 @@ const struct log_format log_formats[] = {
      {"timestamp", "module", "severity", "processid", "threadid", "client", "message"},
      true},
     {"SYSLOG",
-     "(?:<\\d{1,3}>)?([A-Z][a-z]{2} +\\d{1,2} \\d\\d:\\d\\d:\\d\\d(?:\\.\\d+)?) " FACILITY
+     "(<\\d{1,3}>)?([A-Z][a-z]{2} +\\d{1,2} \\d\\d:\\d\\d:\\d\\d(?:\\.\\d+)?) " FACILITY
      "(\\S+) " TAG MESSAGE,
-     {"timestamp", "hostname", "program", "processid", "message"},
+     {"", "timestamp", "", "hostname", "program", "processid", "message"},
      false},
     {"RFC3339SYSLOG",
-     "(?:<\\d{1,3}>)?(\\d{4}-\\d\\d-\\d\\dT\\d\\d:\\d\\d:\\d\\d(?:\\.\\d+)?(?:Z|[-+]\\d\\d:?\\d\\d)"
+     "(<\\d{1,3}>)?(\\d{4}-\\d\\d-\\d\\dT\\d\\d:\\d\\d:\\d\\d(?:\\.\\d+)?(?:Z|[-+]\\d\\d:?\\d\\d)"
      ") " FACILITY "(\\S+) " TAG MESSAGE,
-     {"timestamp", "hostname", "program", "processid", "message"},
+     {"", "timestamp", "", "hostname", "program", "processid", "message"},
      false},
     {"RFC5424SYSLOG",
      "<(\\d{1,3})>\\d{1,2} (\\S+) (\\S+) (\\S+) (\\S+) (\\S+) "

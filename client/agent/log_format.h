@@ -8,8 +8,10 @@ struct log_format {
     const char *name;
     /* regular expression for a whole record, with one capture group per field */
     const char *pattern;
-    const char *fields[10]; /* field names as in the Kinesis Agent; NULL-terminated */
-    bool dash_is_null;      /* a field of "-" becomes JSON null */
+    /* field names as in the Kinesis Agent, or "" for a group that goes to the field "unparsed";
+     * NULL-terminated */
+    const char *fields[11];
+    bool dash_is_null; /* a field of "-" becomes JSON null */
 };
 extern const struct log_format log_formats[]; /* terminated by an entry whose name is NULL */
 const struct log_format *log_format_find(const char *name); /* returns NULL for an unknown name */

@@ -35,7 +35,7 @@ struct read_position { /* how far a log file has been read */
         uint32_t crc;
     } checksum;
     uint64_t header_position; /* offset of the last CSV header read; see csv_header.h */
-    bool in_long_line; /* `position` is inside a truncated line, whose remainder must be skipped */
+    bool in_long_line;        /* `position` is inside a line whose remainder must be skipped */
 };
 
 struct logfile {

@@ -1,7 +1,6 @@
 #include "client/agent/records.h"
 
 #include <inttypes.h>
-#include <stdio.h>
 
 #include "client/agent/container_names.h"
 #include "client/agent/convert.h"
@@ -9,7 +8,7 @@
 #include "proto/base.h"
 #include "proto/internal_stream.h"
 
-enum { KEY_BYTES = 32, QUOTED_BYTES = 200 };
+enum { KEY_BYTES = 32 };
 
 static const char late_part_reason[] =
     "this is the rest of a record whose start was sent earlier; raise maxBufferAgeMillis";
@@ -28,16 +27,6 @@ static void report_record(const struct record_block *b, size_t at, enum line_iss
     b->flow->counts.issues[issue]++;
     line_report(in_next ? b->next : b->file, issue,
                 in_next ? at - b->next_at : b->file->read.position + at, reason, b->now_ms);
-}
-
-/* Reports an issue together with the start of the decoded record. */
-static void report_with_text(const struct record_block *b, size_t at, enum line_issue issue,
-                             const char *reason)
-{
-    char message[2 * QUOTED_BYTES];
-    snprintf(message, sizeof message, "%s. The line: %.*s", reason,
-             (int)min_u64(b->scratch->len, QUOTED_BYTES), b->scratch->data);
-    report_record(b, at, issue, message);
 }
 
 /* ---- single records; b->scratch holds the record ---- */
@@ -61,7 +50,10 @@ static bool convert_record(const struct record_block *b, size_t at,
         return false;
     }
     const char *warning = NULL;
-    if (c->csv_header != NULL && csv_header_filter(c, c->read.position + at, t, &warning)) {
+    enum csv_line kind = c->csv_header != NULL
+                             ? csv_header_classify(c, c->read.position + at, t, &warning)
+                             : CSV_LINE_ROW;
+    if (kind == CSV_LINE_OMITTED) {
         report_record(b, at, LINE_FILTERED, warning);
         return false;
     }
@@ -72,6 +64,7 @@ static bool convert_record(const struct record_block *b, size_t at,
                                          .container_names = c->container_names,
                                          .csv_layout =
                                              c->csv_header != NULL ? &c->csv_header->layout : NULL,
+                                         .is_csv_title = kind == CSV_LINE_TITLE,
                                          .stream = container != NULL ? container->stream : NULL,
                                          .time = container != NULL ? container->time : NULL};
     switch (convert_text(convert, &origin, t->data, t->len, &made, &n)) {
@@ -79,9 +72,12 @@ static bool convert_record(const struct record_block *b, size_t at,
         report_record(b, at, LINE_FILTERED, "dataProcessingOptions omit the record");
         return false;
     case CONVERT_UNMATCHED:
-        report_with_text(b, at, LINE_UNMATCHED,
-                         "the record does not match the logFormat or matchPattern of LOGTOJSON");
-        return false;
+        report_record(b, at, LINE_UNMATCHED,
+                      kind == CSV_LINE_TITLE
+                          ? warning
+                          : "the record does not match the logFormat or matchPattern of LOGTOJSON");
+        warning = kind == CSV_LINE_TITLE ? NULL : warning;
+        break;
     case CONVERT_DONE:
         break;
     }
@@ -94,41 +90,56 @@ static bool convert_record(const struct record_block *b, size_t at,
     return true;
 }
 
-/* Truncates the record to the destination's size limit. Returns false if it already fits. */
-static bool truncate_record(const struct flow_settings *s, struct strbuf *t)
+/* Adds the record to the batch, with `end` after it. One that exceeds the destination's size limit
+ * is added in parts, or truncated if the flow has a truncatedRecordTerminator. `incomplete` means
+ * that its line continues after the block. */
+static void add_record_parts(const struct record_block *b, size_t at, const char *end,
+                             bool incomplete)
 {
-    const char *end = s->terminator != NULL ? s->terminator : s->drop_line_ends ? "" : "\n";
-    if (t->len <= records_size_max(s)) {
-        return false;
-    }
-    size_t kept = records_size_max(s) - strlen(end);
-    for (int i = 0; i < 3 && ((unsigned char)t->data[kept] & 0xc0) == 0x80; i++) {
-        kept--; /* inside a character */
-    }
-    strbuf_truncate(t, kept);
+    const struct flow_settings *s = b->flow->settings;
+    struct strbuf *t = b->scratch, part = {0};
+    const uint64_t position = b->file->read.position + at;
+    const size_t joined = (size_t)s->aggregated_bytes, max = records_size_max(s);
+    const bool truncates = s->terminator != NULL;
     strbuf_puts(t, end);
-    return true;
+    if (t->len > max || incomplete) {
+        report_record(b, at, truncates ? LINE_TRUNCATED : LINE_SPLIT,
+                      "the line exceeds the maximum size of a record");
+    }
+    end = truncates ? s->terminator : end;
+    size_t sent = 0;
+    while (t->len - sent > max) {
+        size_t n = max - strlen(end);
+        for (int i = 0; i < 3 && ((unsigned char)t->data[sent + n] & 0xc0) == 0x80; i++) {
+            n--; /* inside a character */
+        }
+        strbuf_truncate(&part, 0);
+        strbuf_add(&part, t->data + sent, n);
+        strbuf_puts(&part, end);
+        send_batch_add(b->batch, part.data, part.len, position, joined, s->drop_line_ends);
+        sent = truncates ? t->len : sent + n;
+    }
+    if (sent == 0) {
+        send_batch_add(b->batch, t->data, t->len, position, joined, s->drop_line_ends);
+    } else if (!truncates) {
+        send_batch_add(b->batch, t->data + sent, t->len - sent, position, 0, false);
+    }
+    strbuf_free(&part);
 }
 
-/* Converts the record at offset `at` of the block, and adds it to the batch unless it is omitted.
- * `incomplete` means that the rest of its line will be skipped. */
-static void emit_record(const struct record_block *b, size_t at,
+/* Converts the record at offset `at` of the block, and adds it to the batch. Returns false if it is
+ * omitted. `incomplete` means that its line continues after the block. */
+static bool emit_record(const struct record_block *b, size_t at,
                         const struct container_record *container, bool incomplete)
 {
     const struct flow_settings *s = b->flow->settings;
-    struct strbuf *t = b->scratch;
     b->flow->counts.lines++;
     if (s->convert != NULL && !convert_record(b, at, container)) {
-        return;
+        return false;
     }
-    if (!s->drop_line_ends && (!s->as_is || s->convert != NULL || container != NULL)) {
-        strbuf_putc(t, '\n');
-    }
-    if (truncate_record(s, t) || incomplete) {
-        report_record(b, at, LINE_TRUNCATED, "the line exceeds the maximum size of a record");
-    }
-    send_batch_add(b->batch, t->data, t->len, b->file->read.position + at,
-                   (size_t)s->aggregated_bytes, s->drop_line_ends);
+    bool adds_end = !s->drop_line_ends && (!s->as_is || s->convert != NULL || container != NULL);
+    add_record_parts(b, at, adds_end ? "\n" : "", incomplete);
+    return true;
 }
 
 static void decode_record(const struct record_block *b, size_t at, const char *p, size_t n)
@@ -218,6 +229,13 @@ static struct record_span flush_multi_line_record(const struct record_block *b, 
     return due ? split_record(splitter, b->data + at, complete, true) : (struct record_span){0};
 }
 
+/* Returns the length of the incomplete character that ends the n bytes at p, or 0. */
+static size_t measure_incomplete(const struct record_splitter *s, const char *p, size_t n)
+{
+    return s->as_is ? n % charset_unit_size(s->encoding)
+                    : charset_measure_incomplete(s->charset, s->encoding, p, n);
+}
+
 /* Returns the length of the incomplete character that ends the block's unterminated last line, if
  * that line is due and its writer may still complete it. Otherwise returns 0. */
 static size_t measure_held_bytes(const struct record_block *b, size_t at)
@@ -227,8 +245,7 @@ static size_t measure_held_bytes(const struct record_block *b, size_t at)
         return 0;
     }
     at += split_complete_lines(s, b->data + at, b->n - at);
-    return s->as_is ? (b->n - at) % charset_unit_size(s->encoding)
-                    : charset_measure_incomplete(s->charset, s->encoding, b->data + at, b->n - at);
+    return measure_incomplete(s, b->data + at, b->n - at);
 }
 
 /* Reports the record at offset `at` if it is only a part. `first` means that it is the first of the
@@ -367,12 +384,12 @@ size_t records_from_block(struct record_block *b)
     }
     at = plain ? emit_plain_records(b, at) : emit_container_records(b, at);
     if (at == 0 && b->n == RECORDS_BLOCK_MAX && !c->footer) {
-        /* the line exceeds the largest block: send its start and skip the rest */
-        strbuf_truncate(b->scratch, 0);
-        split_decode_record(splitter, b->data, b->n, b->scratch);
-        emit_record(b, 0, NULL, true);
-        b->in_long_line = true;
-        return b->n;
+        /* The line exceeds the largest block. Its rest is skipped only if the configuration omits
+         * or truncates it. */
+        at = b->n - measure_incomplete(splitter, b->data, b->n);
+        decode_record(b, 0, b->data, at);
+        b->in_long_line = !emit_record(b, 0, NULL, true) || b->flow->settings->terminator != NULL;
+        b->file->split_known[0] = true;
     }
     return at;
 }

@@ -182,7 +182,7 @@ static void change_destination(struct resuming_flow *r, const struct saved_entry
                                struct logfile *c)
 {
     const struct flow_settings *s = r->flow->settings;
-    if (s->from_start && find_selected_inode(r, c->dev, c->ino) != NULL) {
+    if (!s->from_end && find_selected_inode(r, c->dev, c->ino) != NULL) {
         c->read = c->acked = (struct read_position){0}; /* initialPosition requests all of it */
         c->finished = false;
         c->poll_due_ms = 0;

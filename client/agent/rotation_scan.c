@@ -175,7 +175,7 @@ bool flow_adopt_file(struct flow *f, const struct file_entry *s, const char *log
         flow_remove(f, c);
         return false;
     }
-    bool from_start = f->settings->from_start || resume_covers(f, log);
+    bool from_start = !f->settings->from_end || resume_covers(f, log);
     bool skip =
         c->matched && !f->scanned && (!from_start || file_mtime_ns(&s->st) <= f->read_before_ns);
     if (code != 0) { /* followed all the same, so that it is retried, or reported if it vanishes */

@@ -138,14 +138,8 @@ static void put_record(struct send_queue *w, struct queued_record *s)
     }
 }
 
-/* Returns true if the error is one that no retry can fix. */
-static bool is_permanent_error(int code)
-{
-    return code == SLUICE_E_TOO_LARGE || code == SLUICE_E_INVALID;
-}
-
-/* Sends the batch's records that are neither stored nor permanently rejected. Holds one extra count
- * in p->waiting meanwhile, so that the batch cannot complete early. */
+/* Sends the batch's records that are not stored. Holds one extra count in p->waiting meanwhile, so
+ * that the batch cannot complete early. */
 static void send_unacked(struct send_queue *w, struct send_batch *p)
 {
     p->retry_due_ms = 0;
@@ -153,7 +147,7 @@ static void send_unacked(struct send_queue *w, struct send_batch *p)
     p->attempts++;
     __atomic_store_n(&p->waiting, 1, __ATOMIC_RELEASE);
     for (size_t i = 0; i < p->n; i++) {
-        if (p->v[i].code != 0 && !is_permanent_error(p->v[i].code)) {
+        if (p->v[i].code != 0) {
             __atomic_add_fetch(&p->waiting, 1, __ATOMIC_ACQ_REL);
             put_record(w, &p->v[i]);
         }
@@ -180,34 +174,40 @@ void send_queue_add(struct send_queue *w, struct send_batch *p, struct logfile *
     send_unacked(w, p);
 }
 
-/* Handles a batch whose records all have a result: schedules a retry with backoff if any failed
- * temporarily, and otherwise marks the batch as done. */
+/* Returns true if a batch other than `except` has failed records. */
+static bool has_retry(const struct send_queue *w, const struct send_batch *except)
+{
+    for (const struct send_batch *p = w->first; p != NULL; p = p->next) {
+        if (p != except && !p->done && (p->retry_due_ms != 0 || p->attempts > 1)) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* Handles a batch whose records all have a result: schedules a retry with backoff if any failed,
+ * and otherwise marks the batch as done. Even a rejected record is retried, because the stream's
+ * owner can remove the cause. */
 static void process_results(struct send_queue *w, struct send_batch *p, uint64_t now_ms)
 {
-    size_t unsent = 0, stored = 0, rejected = 0;
+    size_t unsent = 0;
     for (size_t i = 0; i < p->n; i++) {
-        stored += p->v[i].code == 0;
-        rejected += is_permanent_error(p->v[i].code);
-        unsent += p->v[i].code != 0 && !is_permanent_error(p->v[i].code);
+        int code = p->v[i].code;
+        unsent += code != 0;
+        if (code == SLUICE_E_TOO_LARGE || code == SLUICE_E_INVALID) {
+            w->refused++;
+            line_report(p->file, LINE_REJECTED, p->v[i].position, sluice_error_text(code), now_ms);
+        }
     }
-    if (unsent + rejected > 0) {
-        err_set(w->err, "%s", p->err);
-    }
-    w->stuck = unsent > 0 || (w->stuck && stored == 0);
+    w->stuck = unsent > 0 || (w->stuck && (p->n == 0 || has_retry(w, p)));
     if (unsent > 0) {
+        err_set(w->err, "%s", p->err);
         uint64_t pause = backoff_delay(RETRY_MS, RETRY_MAX_MS, p->attempts - 1);
         p->retry_due_ms = now_ms + pause;
         w->retried += unsent;
         return;
     }
-    for (size_t i = 0; i < p->n && rejected > 0; i++) {
-        if (is_permanent_error(p->v[i].code)) {
-            line_report(p->file, LINE_REJECTED, p->v[i].position, sluice_error_text(p->v[i].code),
-                        now_ms);
-        }
-    }
-    w->records += stored;
-    w->refused += rejected;
+    w->records += p->n;
     p->done = true;
 }
 

@@ -30,7 +30,7 @@ struct send_queue {
     struct send_batch *first, **last; /* list of batches, in the order sent */
     size_t bytes;                     /* memory used by the queued batches */
     uint64_t random;
-    /* counts of records stored, permanently rejected, and retried */
+    /* counts of records stored, of rejections as invalid or too large, and of retries */
     uint64_t records, refused, retried;
     bool stuck;        /* failed records are waiting for a retry */
     char err[ERR_MAX]; /* error message of the last failed put */

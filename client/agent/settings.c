@@ -442,7 +442,7 @@ static bool read_short_form(const struct settings_parser *r, json_t *files)
         }
         struct flow_settings *f = &r->s->flows[r->s->n_flows - 1];
         /* so that `sluice get` prints the files unchanged */
-        f->from_start = f->drop_line_ends = true;
+        f->drop_line_ends = true;
     }
     return true;
 }

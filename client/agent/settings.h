@@ -25,10 +25,10 @@ struct flow_settings {
     size_t n_patterns, n_excludes;
     /* destination stream; for a delivery, the hidden stream of its direct puts */
     char *stream;
-    bool from_start; /* initialPosition is START_OF_FILE */
+    bool from_end; /* initialPosition is END_OF_FILE */
     bool deterministic_keys;
     char *record_start, *footer; /* multiLineStartPattern and fileFooterPattern; NULL if not set */
-    char *terminator;            /* truncatedRecordTerminator */
+    char *terminator;            /* truncatedRecordTerminator; NULL: long lines are split */
     bool as_is; /* encoding is BYTES: only dataProcessingOptions may change the data */
     char *charset_name;
     struct charset *charset; /* opened from charset_name; NULL if that is not set */

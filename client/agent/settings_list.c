@@ -85,7 +85,7 @@ const struct agent_setting flow_settings_list[] = {
     OTHER("excludePattern"),
     OTHER("kinesisStream"),
     OTHER("deliveryStream"),
-    WORD("initialPosition", FLOW(from_start), "END_OF_FILE", "START_OF_FILE"),
+    WORD("initialPosition", FLOW(from_end), "START_OF_FILE", "END_OF_FILE"),
     WORD("partitionKeyOption", FLOW(deterministic_keys), "RANDOM", "DETERMINISTIC"),
     OTHER("dataProcessingOptions"),
     TEXT("multiLineStartPattern", FLOW(record_start)),

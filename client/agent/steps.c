@@ -107,6 +107,21 @@ static void add_field(struct strbuf *out, const struct strbuf *name, const char 
     }
 }
 
+/* Adds the field for text that a step cannot assign to its other fields. */
+static void add_unparsed(struct strbuf *out, const char *p, size_t n)
+{
+    strbuf_puts(out, out->len > 1 ? ",\"unparsed\":" : "\"unparsed\":");
+    json_add_string(out, p, n);
+}
+
+static enum convert_result wrap_unparsed(const char *p, size_t n, struct strbuf *out)
+{
+    strbuf_add(out, "{", 1);
+    add_unparsed(out, p, n);
+    strbuf_add(out, "}", 1);
+    return CONVERT_UNMATCHED;
+}
+
 /* Reformats the JSON object in out with indentation if jsonFormat is PRETTYPRINT. */
 static void pretty_print_if_set(const struct convert_step *s, struct strbuf *out)
 {
@@ -206,15 +221,18 @@ static bool csv_step_open(struct convert_step *s, const json_t *option, struct c
     return csv_open(&s->csv, s->delimiter, err) || option_error(e, "delimiter", err);
 }
 
-/* Splits a line into s->values, in the order of the names, and sets s->warning. Returns false if
- * all columns are empty. */
+/* Splits a line into s->values, in the order of the names, and sets s->warning. Sets *excess to
+ * the offset of the first value that neither the names nor the header cover, or to n. Returns false
+ * if all columns are empty. */
 static bool read_columns(struct convert_step *s, const struct csv_layout *layout, const char *p,
-                         size_t n)
+                         size_t n, size_t *excess)
 {
     struct strbuf unnamed = {0};
     size_t columns = 0, named = 0, spaced = 0;
     bool filled = false, omitted = false, unclosed = false, spaced_quote = false;
+    *excess = n;
     for (size_t at = 0; at <= n; columns++) {
+        const size_t start = at;
         size_t field = csv_layout_find_field(layout, s->n_names, columns);
         struct strbuf *column = field != CSV_NO_FIELD ? &s->values[field].text : &unnamed;
         bool after_space = columns > 0 && at < n && p[at] == ' ';
@@ -224,7 +242,9 @@ static bool read_columns(struct convert_step *s, const struct csv_layout *layout
             spaced_quote || (after_space && column->data[strspn(column->data, " ")] == '"');
         filled = filled || column->len > 0;
         if (field == CSV_NO_FIELD) {
+            bool deselected = layout != NULL && layout->by_name && columns < layout->columns;
             omitted = omitted || column->len > 0;
+            *excess = !deselected && column->len > 0 ? min_u64(*excess, start) : *excess;
             continue;
         }
         s->values[field].present = true;
@@ -240,9 +260,9 @@ static bool read_columns(struct convert_step *s, const struct csv_layout *layout
     } else if (unclosed) {
         s->warning = "a quoted column continues in the next line; set multiLineStartPattern";
     } else if (omitted && !spaced_quote) {
-        s->warning = layout != NULL && layout->moved
+        s->warning = *excess == n
                          ? "the columns that are not in customFieldNames were omitted"
-                         : "the columns after those in customFieldNames were omitted";
+                         : "the columns after those in customFieldNames are sent as \"unparsed\"";
     } else if (named < s->n_names) {
         s->warning = "there are fewer columns than customFieldNames; the last fields are null";
     } else if (spaced_quote || (spaced > 0 && spaced == columns - 1)) {
@@ -257,7 +277,12 @@ static bool read_columns(struct convert_step *s, const struct csv_layout *layout
 static enum convert_result csv_to_json(struct convert_step *s, const struct record_origin *from,
                                        const char *p, size_t n, struct strbuf *out)
 {
-    bool filled = read_columns(s, from->csv_layout, p, n);
+    if (from->csv_layout != NULL && from->is_csv_title) {
+        s->warning = NULL;
+        return wrap_unparsed(p, n, out);
+    }
+    size_t excess;
+    bool filled = read_columns(s, from->csv_layout, p, n, &excess);
     strbuf_add(out, "{", 1);
     for (size_t i = 0; i < s->n_names; i++) {
         struct csv_value *v = &s->values[i];
@@ -265,12 +290,21 @@ static enum convert_result csv_to_json(struct convert_step *s, const struct reco
         add_field(out, &s->names[i], v->present ? text : NULL, v->text.len);
         v->present = false;
     }
+    if (excess < n) {
+        add_unparsed(out, p + excess, n - excess);
+    }
     strbuf_add(out, "}", 1);
     pretty_print_if_set(s, out);
     return filled ? CONVERT_DONE : CONVERT_DROPPED;
 }
 
 /* ---- LOGTOJSON ---- */
+
+/* Returns true if the capture group with this index, from 0, has no field of its own. */
+static bool is_unparsed_group(const struct convert_step *s, size_t group)
+{
+    return s->uses_format && s->format->fields[group][0] == '\0';
+}
 
 static bool log_open(struct convert_step *s, const json_t *option, struct convert_error *e)
 {
@@ -298,17 +332,23 @@ static bool log_open(struct convert_step *s, const json_t *option, struct conver
     if (s->pattern == NULL) {
         s->pattern = pattern_open(s->format->pattern, PATTERN_WHOLE, err);
         sluice_assert(s->pattern != NULL);
+        s->uses_format = true;
+    }
+    const unsigned groups = pattern_groups(s->pattern);
+    unsigned fields = 0;
+    for (unsigned i = 0; i < groups; i++) {
+        fields += !is_unparsed_group(s, i);
     }
     if (s->n_names == 0) {
-        s->n_names = pattern_groups(s->pattern);
-        s->names = xcalloc(s->n_names, sizeof *s->names);
-        for (size_t i = 0; i < s->n_names; i++) {
-            strbuf_printf(&s->names[i], "\"%s\":", s->format->fields[i]);
+        s->names = xcalloc(fields, sizeof *s->names);
+        for (unsigned i = 0; i < groups; i++) {
+            if (!is_unparsed_group(s, i)) {
+                strbuf_printf(&s->names[s->n_names++], "\"%s\":", s->format->fields[i]);
+            }
         }
     }
-    if (s->n_names != pattern_groups(s->pattern)) {
-        err_set(e->err, "it has %zu names, but a line has %u fields", s->n_names,
-                pattern_groups(s->pattern));
+    if (s->n_names != fields) {
+        err_set(e->err, "it has %zu names, but a line has %u fields", s->n_names, fields);
         e->name = "customFieldNames";
         return false;
     }
@@ -320,15 +360,24 @@ static enum convert_result log_to_json(struct convert_step *s, const struct reco
 {
     (void)from;
     if (pattern_match(s->pattern, p, n) != 1) {
-        return CONVERT_UNMATCHED;
+        return wrap_unparsed(p, n, out);
     }
     strbuf_add(out, "{", 1);
-    for (size_t i = 0; i < s->n_names; i++) {
-        size_t at, len;
-        bool there = pattern_group(s->pattern, (unsigned)i + 1, &at, &len) &&
+    struct strbuf unparsed = {0};
+    for (unsigned i = 0, name = 0, groups = pattern_groups(s->pattern); i < groups; i++) {
+        size_t at = 0, len = 0;
+        bool there = pattern_group(s->pattern, i + 1, &at, &len) &&
                      !(s->dash_is_null && len == 1 && p[at] == '-');
-        add_field(out, &s->names[i], there ? p + at : NULL, len);
+        if (!is_unparsed_group(s, i)) {
+            add_field(out, &s->names[name++], there ? p + at : NULL, len);
+        } else if (there) {
+            strbuf_add(&unparsed, p + at, len);
+        }
     }
+    if (unparsed.len > 0) {
+        add_unparsed(out, unparsed.data, unparsed.len);
+    }
+    strbuf_free(&unparsed);
     strbuf_add(out, "}", 1);
     pretty_print_if_set(s, out);
     return CONVERT_DONE;
@@ -497,7 +546,7 @@ static const struct step_kind kinds[] = {
     {"SINGLELINE", single_line_open, single_line, "joins the lines of a record into one", NULL},
     {"CSVTOJSON", csv_step_open, csv_to_json, "converts the columns to a JSON object", NULL},
     {"LOGTOJSON", log_open, log_to_json,
-     "converts the fields to a JSON object; lines that do not match are dropped and counted", NULL},
+     "converts the fields to a JSON object, and other lines to {\"unparsed\": LINE}", NULL},
     {"ADDMETADATA", metadata_open, add_metadata,
      "wraps the line in a JSON object with your metadata", NULL},
     {"ADDBRACKETS", open_without_options, add_brackets, "wraps the line in braces", NULL},

@@ -23,6 +23,7 @@ struct convert_step {
         bool present;
     } * values;
     const struct log_format *format;
+    bool uses_format; /* `pattern` is that of `format`, not a matchPattern */
     const char *delimiter;
     char *metadata;      /* the metadata of ADDMETADATA, serialized as JSON */
     const char *warning; /* warning about the last record, or NULL */

@@ -96,7 +96,7 @@ static bool import_row(sqlite3_stmt *row, const struct takeover_state *t)
     if (f == NULL) {
         return false;
     }
-    bool sends_all = t->second_pass && f->settings->from_start;
+    bool sends_all = t->second_pass && !f->settings->from_end;
     if (sends_all && stat(path, &st) == 0 && st.st_ino == ino) {
         return false; /* the new destination receives the whole file */
     }

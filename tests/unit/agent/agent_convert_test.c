@@ -12,8 +12,8 @@
 #include "proto/base.h"
 #include "proto/util/err.h"
 
-/* Applies the JSON list of processing options to `text`. Returns the output, "(dropped)",
- * "(unmatched)" or the configuration error, in a static buffer. */
+/* Applies the JSON list of processing options to `text`. Returns the output, "(dropped)" or
+ * the configuration error, in a static buffer. */
 static const char *apply_options(const char *options, const char *text)
 {
     static char out[4096];
@@ -29,10 +29,8 @@ static const char *apply_options(const char *options, const char *text)
     } else {
         enum convert_result done = convert_text(
             c, &(struct record_origin){.path = "/var/log/a.log"}, text, strlen(text), &p, &n);
-        snprintf(out, sizeof out, "%.*s", done == CONVERT_DONE ? (int)n : 99,
-                 done == CONVERT_DONE      ? n > 0 ? p : ""
-                 : done == CONVERT_DROPPED ? "(dropped)"
-                                           : "(unmatched)");
+        snprintf(out, sizeof out, "%.*s", done != CONVERT_DROPPED ? (int)n : 99,
+                 done != CONVERT_DROPPED ? n > 0 ? p : "" : "(dropped)");
     }
     convert_close(c);
     json_decref(list);
@@ -99,7 +97,8 @@ static void test_csv(void **state)
     assert_converts(CSV(""), "1,,3", "{\"a\":\"1\",\"b\":\"\",\"c\":\"3\"}");
     assert_converts(CSV(""), ",,", "(dropped)");
     assert_converts(CSV(""), "1", "{\"a\":\"1\",\"b\":null,\"c\":null}");
-    assert_converts(CSV(""), "1,2,3,4", "{\"a\":\"1\",\"b\":\"2\",\"c\":\"3\"}");
+    assert_converts(CSV(""), "1,2,3,4,5",
+                    "{\"a\":\"1\",\"b\":\"2\",\"c\":\"3\",\"unparsed\":\"4,5\"}");
     assert_converts(CSV(""), "\"a, b\",\"say \"\"x\"\"\",\"\"",
                     "{\"a\":\"a, b\",\"b\":\"say \\\"x\\\"\",\"c\":\"\"}");
     assert_converts(CSV(""), "\"a\"b,5\" pipe,\"open",
@@ -158,7 +157,7 @@ static void test_log_formats(void **state)
     assert_converts(LOG("SYSLOG"), "<34>Oct 11 22:14:15 h postfix/smtpd: x",
                     "{\"timestamp\":\"Oct 11 "
                     "22:14:15\",\"hostname\":\"h\",\"program\":\"postfix/"
-                    "smtpd\",\"processid\":null,\"message\":\"x\"}");
+                    "smtpd\",\"processid\":null,\"message\":\"x\",\"unparsed\":\"<34>\"}");
     assert_converts(
         LOG("RFC3339SYSLOG"), "2026-12-23T02:17:37.038+01:00 h kernel: up",
         "{\"timestamp\":\"2026-12-23T02:17:37.038+01:00\",\"hostname\":\"h\",\"program\":"
@@ -170,7 +169,16 @@ static void test_log_formats(void **state)
                     "\"mymachine\",\"program\":\"evntslog\","
                     "\"processid\":null,\"messageid\":\"ID47\",\"data\":\"[ex@1 "
                     "eventSource=\\\"App\\\\]\\\"][b]\",\"message\":\"An event\"}");
-    assert_converts(LOG("COMMONAPACHELOG"), "nothing like it", "(unmatched)");
+    assert_converts(LOG("COMMONAPACHELOG"), "nothing like it",
+                    "{\"unparsed\":\"nothing like it\"}");
+    assert_converts(LOG("COMMONAPACHELOG"), "h - - [t] \"GET /\" 200 1 rt=0.2",
+                    "{\"host\":\"h\",\"ident\":null,\"authuser\":null,\"datetime\":\"t\","
+                    "\"request\":\"GET /\",\"response\":\"200\",\"bytes\":\"1\","
+                    "\"unparsed\":\"rt=0.2\"}");
+    /* The manual's way to discard such lines. */
+    assert_converts("[{\"optionName\":\"LOGTOJSON\",\"logFormat\":\"SYSLOG\"},"
+                    "{\"optionName\":\"DROP\",\"matchPattern\":\"^.\\\"unparsed\\\"\"}]",
+                    "nothing like it", "(dropped)");
     assert_non_null(
         strstr(apply_options(LOG("NGINX"), ""), "option 0, logFormat: expected COMMONAPACHELOG"));
 }
@@ -191,7 +199,8 @@ static void test_own_pattern(void **state)
     /* Catastrophic backtracking is aborted, and the line counts as unmatched. */
     assert_converts(OWN("(?:(x+x+)+)y", "\"n\""),
                     "xxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxx",
-                    "(unmatched)");
+                    "{\"unparsed\":"
+                    "\"xxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxx\"}");
 }
 
 static void test_own_options(void **state)

@@ -1,4 +1,4 @@
-/* Tests CSVTOJSON on whole files: each value keeps its name, headers and titles are not sent, and
+/* Tests CSVTOJSON on whole files: each value keeps its name, headers are not sent, and
  * every doubt is reported. */
 #include "tests/unit/agent/agent_flow_fixture.h"
 
@@ -127,12 +127,16 @@ static void test_other_names_are_assigned_by_position(void **state)
     check_cases("[" CSV_STEP("") "]", cases, ARRAY_LEN(cases));
 }
 
-static void test_titles_and_repeated_headers_are_filtered(void **state)
+static void test_titles_and_repeated_headers_are_no_rows(void **state)
 {
     (void)state;
     static const struct csv_case cases[] = {
         {1, "Sales\nid,gross,net\n1,119,100\n2,119,100\n", ROW(1) ROW(2), 2, 0, NULL},
-        {0, "Sales,,\nYear,2026\n\nid,gross,net\n1,119,100\n", ROW(1), 4, 0, "title"},
+        {0, "Sales,,\nYear,2026\n\nid,gross,net\n1,119,100\n",
+         "{\"unparsed\":\"Sales,,\"}\n{\"unparsed\":\"Year,2026\"}\n" ROW(1), 2, 0, "title"},
+        {0, "id,net,gross,tax\n1,100,119,19\n2,100,119,19,x\n",
+         ROW(1) "{\"id\":\"2\",\"net\":\"100\",\"gross\":\"119\",\"unparsed\":\"x\"}\n", 1, 2,
+         NULL},
         {0, "0,5,\nid,net,gross\n1,100,119\n",
          "{\"id\":\"0\",\"net\":\"5\",\"gross\":\"\"}\n" ROW(1), 1, 1, "has the columns of a row"},
         {1, "id,net,gross\n1,100,119\nid,net,gross\n2,100,119\n", ROW(1) ROW(2), 2, 0, NULL},
@@ -253,7 +257,7 @@ int main(void)
         CASE(test_label_before_the_names_is_no_column),
         CASE(test_case_is_ignored_beyond_ascii),
         CASE(test_other_names_are_assigned_by_position),
-        CASE(test_titles_and_repeated_headers_are_filtered),
+        CASE(test_titles_and_repeated_headers_are_no_rows),
         CASE(test_spaces_after_delimiters_are_reported),
         CASE(test_header_is_read_before_other_steps),
         CASE(test_each_rotated_file_has_its_own_order),

@@ -2,8 +2,10 @@
 #include "agent_flow_fixture.h"
 
 /* In a configuration, ' stands for " and @ for the test's directory. */
-#define FLOW(pattern, stream, more) \
+#define DEFAULT_FLOW(pattern, stream, more) \
     "{'filePattern': '@/" pattern "', 'kinesisStream': '" stream "'" more "}"
+#define FLOW(pattern, stream, more) \
+    DEFAULT_FLOW(pattern, stream, ", 'initialPosition': 'END_OF_FILE'" more)
 #define KEEP(pattern) \
     ", 'dataProcessingOptions': [{'optionName': 'KEEP', 'matchPattern': '" pattern "'}]"
 #define ORIGINAL FLOW("app*.log", "s", "")
@@ -130,7 +132,8 @@ static void check_edit(const char *between, const char *edited)
     }
 
 EDIT_TEST(test_stream, NULL, FLOW("app*.log", "new", ""))
-EDIT_TEST(test_delivery, NULL, "{'filePattern': '@/app*.log', 'deliveryStream': 's'}")
+EDIT_TEST(test_delivery, NULL,
+          "{'filePattern': '@/app*.log', 'deliveryStream': 's', 'initialPosition': 'END_OF_FILE'}")
 EDIT_TEST(test_pattern, NULL, FLOW("*.log", "s", ""))
 EDIT_TEST(test_everything, NULL, UNRELATED "," FLOW("a*.log*", "new", KEEP("line")))
 EDIT_TEST(test_split_by_file, NULL, FLOW("app_*", "a", "") "," FLOW("app.log", "b", ""))
@@ -188,7 +191,7 @@ static void test_initial_position_still_applies(void **state)
     leave_lines_waiting(ORIGINAL, 1);
     run_agent(FLOW("*.log", "s", "") "," FLOW("app.log", "added", ""), 0);
     assert_lines_published(40, 50);
-    run_agent(FLOW("app.log", "new", ", 'initialPosition': 'START_OF_FILE'"), 0);
+    run_agent(DEFAULT_FLOW("app.log", "new", ""), 0);
     assert_lines_published(0, 50);
     assert_logged("old.log, byte 580: starting here");
 }

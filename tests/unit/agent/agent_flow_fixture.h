@@ -95,7 +95,7 @@ static inline void start_flow(const char *pattern, bool from_start)
     settings = (struct flow_settings){.patterns = patterns,
                                       .n_patterns = 1,
                                       .stream = (char *)"s",
-                                      .from_start = from_start,
+                                      .from_end = !from_start,
                                       .poll_ms = 100,
                                       .scan_ms = 1000,
                                       .age_ms = 60000};

@@ -2,6 +2,7 @@
  * encodings. */
 #include "tests/unit/agent/agent_flow_fixture.h"
 #include "client/agent/metrics.h"
+#include "proto/utf8.h"
 
 static void test_a_last_line_without_its_end(void **state)
 {
@@ -105,11 +106,45 @@ static void test_a_long_line_is_cut_off(void **state)
 {
     (void)state;
     start_flow("app.log", true);
+    settings.terminator = (char *)"\n";
     run_shell("(echo begin; head -c 9000000 /dev/zero | tr '\\0' x; echo; echo end) >app.log");
     scan_and_read();
     assert_int_equal(published.len, 6 + RECORD_MAX - 32 + 4);
     assert_memory_equal(published.data + published.len - 7, "xx\nend\n", 7);
     assert_int_equal(flow.counts.issues[LINE_TRUNCATED], 1);
+}
+
+/* The lengths are around the limits of a record and of a block. The characters have three bytes. */
+static void test_long_lines_are_sent_in_parts(void **state)
+{
+    (void)state;
+    static const size_t lengths[] = {RECORD_MAX - 34, RECORD_MAX - 31, 3000000, 4194303, 9000000};
+    start_flow("app.log", true);
+    for (size_t i = 0; i < ARRAY_LEN(lengths); i++) {
+        char command[200];
+        snprintf(command, sizeof command, "(yes € | tr -d '\\n' | head -c %zu; echo) >>app.log",
+                 lengths[i]);
+        run_shell(command);
+        const uint64_t before = flow.queue.records;
+        scan_and_read();
+        assert_int_equal(published.len, lengths[i] + flow.queue.records - before);
+        assert_true(utf8_valid(published.data, published.len));
+        for (const char *p = published.data; *p != '\0'; p += strcspn(p, "\n") + 1) {
+            assert_true(strcspn(p, "\n") < RECORD_MAX - 32);
+        }
+        strbuf_truncate(&published, 0);
+    }
+    assert_int_equal(flow.counts.issues[LINE_TRUNCATED] + flow.counts.issues[LINE_MISENCODED], 0);
+}
+
+static void test_a_filter_omits_all_of_a_long_line(void **state)
+{
+    (void)state;
+    start_flow("app.log", true);
+    set_options("[{\"optionName\": \"DROP\", \"matchPattern\": \"^secret\"}]");
+    run_shell("(printf secret; head -c 5000000 /dev/zero | tr '\\0' x; echo; echo end) >app.log");
+    scan_and_read();
+    assert_published_text("end\n");
 }
 
 static void test_a_long_line_beside_a_busy_file(void **state)
@@ -347,15 +382,23 @@ static void test_every_omitted_line_is_counted_and_logged(void **state)
     put_code = SLUICE_E_TOO_LARGE;
     run_shell("echo 2 >>app.log");
     scan_after(60000);
-    assert_logged("app.log, byte 2: skipped: the record does not match");
+    assert_logged("app.log, byte 2: unparsed: the record does not match");
     assert_logged("app.log, byte 4: filtered");
     assert_logged("app.log, bytes 6 to 8: filtered: 2 more records");
     assert_logged("app.log, byte 10: rejected");
-    assert_published_text("{\"n\":\"1\"}\n");
+    assert_published_text("{\"n\":\"1\"}\n{\"unparsed\":\"x\"}\n");
     assert_int_equal(flow.counts.lines, 6);
     assert_int_equal(flow.counts.issues[LINE_FILTERED], 3);
     assert_int_equal(flow.counts.issues[LINE_UNMATCHED], 1);
     assert_int_equal(flow.queue.refused, 1);
+    put_code = 0; /* the rejected record is still pending, even after a later one is stored */
+    run_shell("echo 3 >>app.log");
+    scan_after(200);
+    assert_true(flow.queue.stuck && flow_lag_bytes(&flow) == 4);
+    scan_after(60000);
+    scan_and_read();
+    assert_published_text("{\"n\":\"3\"}\n{\"n\":\"2\"}\n");
+    assert_true(!flow.queue.stuck && flow_lag_bytes(&flow) == 0);
 }
 
 static void test_a_wrong_number_of_columns_is_reported(void **state)
@@ -395,6 +438,8 @@ int main(void)
         STORY(test_late_parts_after_a_restart),
         STORY(test_a_multi_line_record_waits_for_the_configured_age),
         STORY(test_a_long_line_is_cut_off),
+        STORY(test_long_lines_are_sent_in_parts),
+        STORY(test_a_filter_omits_all_of_a_long_line),
         STORY(test_a_long_line_beside_a_busy_file),
         STORY(test_header_footer_and_records_of_several_lines),
         STORY(test_a_footer_ends_a_file),

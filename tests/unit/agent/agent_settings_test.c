@@ -60,7 +60,7 @@ static void test_a_file_of_the_kinesis_agent(void **state)
         "    {\"filePattern\": \"/tmp/app.log*\", \"kinesisStream\": \"s\", "
         "\"partitionKeyOption\": \"RANDOM\"},\n"
         "    {\"filePattern\": [\"/a/{x,y{1,2}}.log\", \"/b/*\"], \"deliveryStream\": \"d\", "
-        "\"initialPosition\": \"START_OF_FILE\",\n"
+        "\"initialPosition\": \"END_OF_FILE\",\n"
         "     \"maxBufferAgeMillis\": \"1000\", \"skipHeaderLines\": 2, "
         "\"multiLineStartPattern\": \"\\\\[\",\n"
         "     \"dataProcessingOptions\": [{\"optionName\": \"SINGLELINE\"}]}\n"
@@ -72,11 +72,11 @@ static void test_a_file_of_the_kinesis_agent(void **state)
     assert_int_equal(settings.n_flows, 2);
     const struct flow_settings *a = &settings.flows[0], *b = &settings.flows[1];
     assert_string_equal(a->stream, "s");
-    assert_false(a->from_start || a->deterministic_keys || a->drop_line_ends || a->as_is);
+    assert_false(a->from_end || a->deterministic_keys || a->drop_line_ends || a->as_is);
     assert_int_equal(a->age_ms, 60000);
     assert_int_equal(a->poll_ms, 100);
     assert_string_equal(b->stream, ">d");
-    assert_true(b->from_start && b->convert != NULL);
+    assert_true(b->from_end && b->convert != NULL);
     assert_int_equal(b->age_ms, 1000);
     assert_true(b->age_set && !a->age_set);
     assert_int_equal(b->header_lines, 2);
@@ -92,7 +92,7 @@ static void test_the_short_form(void **state)
     assert_config_valid("{\"files\": {\"/var/log/a.log\": \"a\", \"/b\": \"b\"}}");
     assert_int_equal(settings.n_flows, 2);
     assert_string_equal(settings.flows[1].stream, "b");
-    assert_true(settings.flows[0].from_start && settings.flows[0].drop_line_ends);
+    assert_true(!settings.flows[0].from_end && settings.flows[0].drop_line_ends);
 }
 
 static void test_it_may_be_saved_by_windows(void **state)
@@ -127,7 +127,7 @@ static void test_errors_name_line_and_remedy(void **state)
     assert_config_error(FLOW("\"maxBufferSizeRecords\": 501"),
                         "a.json:3: maxBufferSizeRecords: expected a number from 1 to 500");
     assert_config_error(FLOW("\"initialPosition\": \"end\""),
-                        "a.json:3: initialPosition: expected \"END_OF_FILE\" or \"START_OF_FILE\"");
+                        "a.json:3: initialPosition: expected \"START_OF_FILE\" or \"END_OF_FILE\"");
     assert_config_error(FLOW("\"deliveryStream\": \"d\""),
                         "a.json:2: expected either kinesisStream or deliveryStream");
     assert_config_error(FLOW("\"multiLineStartPattern\": \"(\""),
