@@ -79,6 +79,7 @@ def text_format() -> None:
     await_messages(group, "REPORT", 3)
     until(10, lambda: logs("DescribeLogStreams", group)["logStreams"])
     (stream,) = (s["logStreamName"] for s in logs("DescribeLogStreams", group)["logStreams"])
+    equal("the group has a size limit", sluice(f"logs describe {group}")["max_bytes"], 256 << 20)
     matches("the stream's name", stream, r"^\d{4}/\d\d/\d\d/\[\$LATEST\][0-9a-f]{32}$")
     warning, first, *rest = messages(group)
     matches("the absent role is reported", warning, "^LAMBDA_WARNING: the function's role")

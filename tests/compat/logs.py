@@ -176,6 +176,11 @@ def size_limit() -> None:
     check("the oldest events are removed and counted", removed)
     for forward in True, False:
         equal("the newest remain", read_stream("small", "s", forward), texts[5:])
+    sluice("logs update small --max-size none")
+    sluice("logs create by-cli")
+    create("by-api")
+    for group in "small", "by-cli", "by-api":
+        equal(f"{group} has no size limit", sluice(f"logs describe {group}")["max_bytes"], None)
 
 
 run("logs", groups, new_groups, events, bad_events, stream_permissions, encryption, size_limit)

@@ -36,7 +36,8 @@ static bool parse_group_settings(struct cli *c, Sluice__LogGroup *g)
         cli_usage(c, "--protect: expected on or off");
         return false;
     }
-    return cli_size(c, "max-size", 0, LOG_GROUP_BYTES_MIN, INT64_MAX, &g->max_bytes);
+    return option_is(c, "max-size", "none") ||
+           cli_size(c, "max-size", 0, LOG_GROUP_BYTES_MIN, INT64_MAX, &g->max_bytes);
 }
 
 /* Calls cli_undo_prepare() if the change removes events. */
@@ -159,17 +160,23 @@ static int delete_log_group(struct cli *c)
 
 static json_t *group_to_json(const Sluice__LogGroup *g)
 {
-    return json_pack("{s:s, s:I, s:o, s:I, s:s, s:b, s:o}", "name", g->name, "created_ms",
-                     (json_int_t)g->created_ms, "retention_days",
-                     g->retention_days != 0 ? json_integer(g->retention_days) : json_null(),
-                     "max_bytes", (json_int_t)g->max_bytes, "key", g->key, "protected",
-                     g->deletion_protected, "tags", cli_tags_json(g->tags, g->n_tags));
+    return json_pack(
+        "{s:s, s:I, s:o, s:o, s:s, s:b, s:o}", "name", g->name, "created_ms",
+        (json_int_t)g->created_ms, "retention_days",
+        g->retention_days != 0 ? json_integer(g->retention_days) : json_null(), "max_bytes",
+        g->max_bytes != 0 ? json_integer((json_int_t)g->max_bytes) : json_null(), "key", g->key,
+        "protected", g->deletion_protected, "tags", cli_tags_json(g->tags, g->n_tags));
 }
 
 static const char *format_retention(const Sluice__LogGroup *g, char text[UNITS_TEXT_MAX])
 {
     snprintf(text, UNITS_TEXT_MAX, "%ud", g->retention_days);
     return g->retention_days != 0 ? text : "forever";
+}
+
+static const char *format_max_size(const Sluice__LogGroup *g, char text[UNITS_TEXT_MAX])
+{
+    return g->max_bytes != 0 ? units_format_size(g->max_bytes, text) : "unlimited";
 }
 
 static int list_log_groups(struct cli *c)
@@ -192,7 +199,7 @@ static int list_log_groups(struct cli *c)
             json_array_append_new(all, group_to_json(g));
             cli_table_cell(&table, "%s", g->name);
             cli_table_cell(&table, "%s", format_retention(g, text));
-            cli_table_cell(&table, "%s", units_format_size(g->max_bytes, text));
+            cli_table_cell(&table, "%s", format_max_size(g, text));
             cli_table_cell(&table, "%s", g->key[0] != '\0' ? g->key : "-");
             snprintf(after, sizeof after, "%s", g->name);
         }
@@ -217,7 +224,7 @@ static void print_log_group(const struct cli *c, const Sluice__LogGroup *g,
     char text[UNITS_TEXT_MAX], size[32];
     printf("name:       %s\nretention:  %s\n", g->name, format_retention(g, text));
     printf("size:       %s of %s\n", cli_bytes((double)p->stored_bytes, size),
-           units_format_size(g->max_bytes, text));
+           format_max_size(g, text));
     printf("events:     %" PRIu64 " stored, %" PRIu64 " removed for their age or the size limit\n",
            events, p->first_offset);
     cli_print_line("key:        %s", g->key[0] != '\0' ? g->key : "the cluster's own");
@@ -256,7 +263,7 @@ static int describe_log_group(struct cli *c)
 /* clang-format off */
 #define SETTINGS \
     {"retention", "DAYS", "how long events are kept, or forever (default)"}, \
-    {"max-size", "SIZE", "remove the oldest events beyond this size (default 256MiB)"}, \
+    {"max-size", "SIZE", "remove the oldest events beyond this size, or none (default)"}, \
     {"key", "KEY", "the KMS key that encrypts new events, or none for the cluster's own"}, \
     {"protect", "on|off", "refuse to delete the group (default off)"}, \
     {"tags", "KEY=VALUE,...", "tags to set"}

@@ -34,7 +34,7 @@ int check_log_group_change(struct call *call, const Sluice__LogGroupChange *m, c
         *err = "unknown log group operation";
     } else if (g->retention_days > LOG_RETENTION_DAYS_MAX) {
         *err = "the retention must be at most 3653 days, or forever";
-    } else if ((g->max_bytes != 0 || m->change == CHANGE(SIZE)) &&
+    } else if (g->max_bytes != 0 &&
                (g->max_bytes < LOG_GROUP_BYTES_MIN || g->max_bytes > INT64_MAX)) {
         *err = "the size limit must be at least 1 MiB, and less than 8 EiB";
     } else if (strlen(g->key) > KEY_NAME_BYTES) {
@@ -95,6 +95,10 @@ static bool resolve_group_key(struct call *call, const Sluice__LogGroupChange *m
 static void propose_group(struct call *call, const Sluice__LogGroupChange *m, const char *stream)
 {
     const Sluice__LogGroup *g = m->group;
+    /* Only a group that a worker creates for a function, at nobody's request, has a default limit.
+     * A function's own code would use the AWS endpoint, which names the action. */
+    bool is_automatic = call->caller.job[0] != '\0' && !call->told;
+    uint64_t default_bytes = is_automatic ? LOG_GROUP_BYTES_DEFAULT : 0;
     struct map_tag configs[3] = {{(char *)LOG_CONFIG_NAME, g->name}};
     struct controller_entry e = {
         .kind = CONTROLLER_TOPIC_CREATE,
@@ -104,7 +108,7 @@ static void propose_group(struct call *call, const Sluice__LogGroupChange *m, co
         .record_max = EVENT_RECORD_MAX,
         .limits_off = true,
         .topic = {.retention_ms = retention_ms_of(g),
-                  .retention_bytes = g->max_bytes != 0 ? g->max_bytes : LOG_GROUP_BYTES_DEFAULT,
+                  .retention_bytes = g->max_bytes != 0 ? g->max_bytes : default_bytes,
                   .set = configs,
                   .n_set = 1}};
     if (g->infrequent_access) {
@@ -150,7 +154,7 @@ static void propose_change(struct call *call, const Sluice__LogGroupChange *m,
         e.topic.retention_ms = retention_ms_of(g);
         break;
     case CHANGE(SIZE):
-        e.topic.retention_bytes = g->max_bytes;
+        e.topic.retention_bytes = g->max_bytes != 0 ? g->max_bytes : RETENTION_BYTES_UNLIMITED;
         break;
     case CHANGE(PROTECT):
         e.topic.set = e.topic.unset = &protection;
