@@ -46,6 +46,7 @@ def was_interrupted() -> bool:
 
 def _finish_all() -> None:
     global exiting
+    is_repeated = exiting  # in a spawned child, which runs both the finalizer and atexit
     try:
         for consumer in list(consumers):  # first, because their processors may put records
             consumer.finish_at_exit()
@@ -54,7 +55,7 @@ def _finish_all() -> None:
         for producer in list(producers):
             producer.finish_at_exit()
         failures.report()
-        if (count := _unreported.count_all()) > 0:
+        if (count := _unreported.count_all()) > 0 and not is_repeated:
             log.error("exiting with an error because of unhandled failed puts: %d", count)
 
 
