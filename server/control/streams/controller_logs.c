@@ -95,10 +95,8 @@ static bool resolve_group_key(struct call *call, const Sluice__LogGroupChange *m
 static void propose_group(struct call *call, const Sluice__LogGroupChange *m, const char *stream)
 {
     const Sluice__LogGroup *g = m->group;
-    /* Only a group that a worker creates for a function, at nobody's request, has a default limit.
-     * A function's own code would use the AWS endpoint, which names the action. */
-    bool is_automatic = call->caller.job[0] != '\0' && !call->told;
-    uint64_t default_bytes = is_automatic ? LOG_GROUP_BYTES_DEFAULT : 0;
+    /* Only a group that a worker creates for a job has a default limit. */
+    uint64_t default_bytes = call->caller.job[0] != '\0' ? LOG_GROUP_BYTES_DEFAULT : 0;
     struct map_tag configs[3] = {{(char *)LOG_CONFIG_NAME, g->name}};
     struct controller_entry e = {
         .kind = CONTROLLER_TOPIC_CREATE,
