@@ -186,10 +186,12 @@ def serializers():
     equal("the console decodes keys", page[3].get("decoded_key"), "7")
     for record, reason in zip(page[4:], reasons, strict=True):
         matches("the console has the reason", record.get("decode_error"), reason)
-    with_key = [r["offset"] for r in page if r.get("decoded_key") == "7"]
+    with_key = [r["offset"] for r in page]  # also those whose values are undecodable
     found = lines("get", "orders", "--key", 7, "--format", "json")
     equal("get finds a decoded key", [r["offset"] for r in found], with_key)
-    equal("and shows it", sluice("get", "orders", "--show-key", "--limit", 1)[:2], "7\t")
+    equal("but no other", sluice("get", "orders", "--key", 8), "")
+    equal("nor does the console", api("records", stream="orders", key="8")["records"], [])
+    equal("get shows it", sluice("get", "orders", "--show-key", "--limit", 1)[:2], "7\t")
     found = api("records", stream="orders", key="7")["records"]
     equal("the console finds it", [r["offset"] for r in found], with_key)
     found = api("records", stream="orders", text=page[0]["decoded_data"])["records"]
