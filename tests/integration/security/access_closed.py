@@ -152,12 +152,12 @@ def revocation_lists():
 
     nodes = (certs / "ca.pem").read_bytes()
     (copy / "damaged.pem").write_bytes(nodes + der[0][:-9])
-    status, output = sluice.run("--ca", copy / "damaged.pem", "stream", "list")
+    status, output = sluice.run("stream", "list", "--ca", copy / "damaged.pem")
     check("a client refuses such a file", status != 0 and "revocation list" in output, output)
     check("the finding ends", until(20, lambda: not is_reported()))
     (copy / "damaged.pem").replace(certs / "ca.pem")
     (copy / "intact.pem").write_bytes(nodes)
-    with_intact = "--ca", copy / "intact.pem", "-o", "json", "cluster", "check"
+    with_intact = "-o", "json", "cluster", "check", "--ca", copy / "intact.pem"
     check(
         "a node keeps serving with the nodes' previous file, and reports the new one",
         until(20, lambda: "revocation_list_unreadable" in sluice.run(*with_intact)[1]),

@@ -231,6 +231,60 @@ STORY(strict_keys_require_the_permissions_of_the_key)
     }
 }
 
+static void tune_default_keys(struct settings *s, unsigned node)
+{
+    secure_node(s, node);
+    s->strict_keys = false;
+}
+
+static void tune_previous_level(struct settings *s, unsigned node)
+{
+    tune_default_keys(s, node);
+    s->test_features = FEATURE_LEVEL_SAFE_DEFAULTS - 1;
+}
+
+static void check_key_policy(struct world *w, bool enforced)
+{
+    w->tune = enforced ? tune_default_keys : tune_previous_level;
+    struct kafka_client *excluded = open_cluster(w);
+    const struct user named = create_user(ACCOUNT, "named", POLICY("\"Action\":\"kinesis:*\""));
+    Sluice__KeyChange create = SLUICE__KEY_CHANGE__INIT;
+    create.policy = TEXT(POLICY("\"Action\":\"kms:*\",\"Principal\":{\"AWS\":"
+                                "\"arn:aws:iam::" ACCOUNT ":user/named\"}"));
+    create.bypass_lockout_check = enforced;
+    const Sluice__KeyReply *created = administer(FRAME_KEY_CHANGE, &create);
+    char key[37];
+    key_id_text(created->key->id.data, key);
+    Sluice__StreamUpdate m = SLUICE__STREAM_UPDATE__INIT;
+    m.name = TEXT("s");
+    m.encryption = SLUICE__STREAM_UPDATE__ENCRYPTION__START;
+    m.key = key;
+    administer(FRAME_STREAM_UPDATE, &m);
+    struct kafka_client *c = connect_as(1, &named);
+    CHECK(produce(c, numbered(1, 1))->error_code == 0 && log_counts_to(c, 2));
+    CHECK(enforced ? is_denied(excluded, KAFKA_API_FETCH) && is_denied(excluded, KAFKA_API_PRODUCE)
+                   : log_counts_to(excluded, 2));
+
+    const Sluice__ClusterCheck check = SLUICE__CLUSTER_CHECK__INIT;
+    const Sluice__ClusterCheckReply *r = administer(FRAME_CLUSTER_CHECK, &check);
+    unsigned listed = 0;
+    for (size_t i = 0; i < r->n_findings; i++) {
+        const char *message = r->findings[i]->message;
+        listed += strstr(message, key) != NULL && strstr(message, "its 1 stream.") != NULL;
+    }
+    CHECK(listed == !enforced);
+}
+
+STORY(a_key_policy_is_enforced)
+{
+    check_key_policy(w, true);
+}
+
+STORY(a_key_policy_is_only_listed_at_the_previous_level)
+{
+    check_key_policy(w, false);
+}
+
 STORY(a_revocation_reaches_waiting_fetches_and_open_connections)
 {
     struct kafka_client *owner = open_cluster(w), *readers[N_NODES];
@@ -290,6 +344,8 @@ int main(void)
         cmocka_unit_test(a_user_sees_only_the_reassignments_of_visible_topics),
         cmocka_unit_test(another_account_has_its_own_names),
         cmocka_unit_test(strict_keys_require_the_permissions_of_the_key),
+        cmocka_unit_test(a_key_policy_is_enforced),
+        cmocka_unit_test(a_key_policy_is_only_listed_at_the_previous_level),
         cmocka_unit_test(a_revocation_reaches_waiting_fetches_and_open_connections),
         cmocka_unit_test(not_even_an_administrator_uses_the_stream_of_groups_natively),
     };
