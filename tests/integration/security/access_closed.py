@@ -17,6 +17,7 @@ import urllib.parse
 import urllib.request
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
+from unittest import mock
 
 import mock_http
 from checks import check, equal, finish, until
@@ -150,18 +151,15 @@ def revocation_lists():
     equal("it rejects the CA's certificates", admitted(), [])
     install(original)
 
-    nodes = (certs / "ca.pem").read_bytes()
-    (copy / "damaged.pem").write_bytes(nodes + der[0][:-9])
-    status, output = sluice.run("stream", "list", "--ca", copy / "damaged.pem")
-    check("a client refuses such a file", status != 0 and "revocation list" in output, output)
     check("the finding ends", until(20, lambda: not is_reported()))
-    (copy / "damaged.pem").replace(certs / "ca.pem")
-    (copy / "intact.pem").write_bytes(nodes)
-    with_intact = "-o", "json", "cluster", "check", "--ca", copy / "intact.pem"
-    check(
-        "a node keeps serving with the nodes' previous file, and reports the new one",
-        until(20, lambda: "revocation_list_unreadable" in sluice.run(*with_intact)[1]),
-    )
+    shutil.copy(certs / "ca.pem", copy / "intact.pem")
+    with (certs / "ca.pem").open("ab") as nodes:
+        nodes.write(der[0][:-9])
+    with mock.patch.dict(os.environ, SLUICE_CA=str(certs / "ca.pem")):
+        status, output = sluice.run("stream", "list")
+    check("a client refuses such a file", status != 0 and "revocation list" in output, output)
+    with mock.patch.dict(os.environ, SLUICE_CA=str(copy / "intact.pem")):
+        check("a node keeps serving, and reports its own CA file", until(20, is_reported))
     (copy / "intact.pem").replace(certs / "ca.pem")
 
 
