@@ -2,6 +2,7 @@
 import { type ApiError, call } from "../api";
 import { type Child, h, update } from "../dom";
 import { events, timeline, key } from "../events";
+import { callOrForce } from "../forced_call";
 import { bytes, number, percent, plural, time } from "../format";
 import { type Page, poll } from "../live";
 import { may } from "../may";
@@ -27,8 +28,11 @@ const KEYS_LISTED = 6;
 const LINEAGE_LISTED = 200;
 const PEAK_DAYS = 30;
 
+const FOREVER_MS = 2 ** 32 * 1000;
+
 const describePause = (p: NonNullable<StreamLoad["pause"]>): string =>
-  `Automatic scaling is paused until ${time(p.until_ms)} UTC because of ${p.cause}.` +
+  `Automatic scaling is paused ${p.until_ms < FOREVER_MS ? `until ${time(p.until_ms)} UTC` : "indefinitely"} ` +
+  `because of ${p.cause}.` +
   (p.overloaded_shards > 0 ? ` For more shards, ${p.remedy}.` : "");
 
 function describeScaling(s: StreamInfo, load: StreamLoad): string {
@@ -316,7 +320,10 @@ function shards(
     merge: false,
     act(message, question): void {
       if (window.confirm(question))
-        void call("stream_reshard", { name, ...message }).then(() => errorView(null), errorView);
+        void callOrForce("stream_reshard", { name, ...message }).then(
+          () => errorView(null),
+          errorView,
+        );
     },
   };
   void may(
