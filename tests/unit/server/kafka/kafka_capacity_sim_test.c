@@ -151,7 +151,11 @@ STORY(keyed_kafka_writes_raise_the_limits_instead_of_splitting)
     CHECK(is_about(count_reads(w, 1, 100), 16) && current_stream(w)->n_shards == 1);
     CHECK(current_stream(w)->scaling->n_peaks == 0);
 
-    /* Afterwards only the backlog is read faster. */
+    /* Afterwards only the backlog is read faster. The option ends the pause after an hour. */
+    Sluice__StreamUpdate automatic = SLUICE__STREAM_UPDATE__INIT;
+    automatic.name = (char *)"s";
+    automatic.kafka_splits = SLUICE__KAFKA_SPLITS__KAFKA_SPLITS_AUTOMATIC;
+    change_stream(w, FRAME_STREAM_UPDATE, &automatic);
     set_mode(w, true, 1);
     run_ms(w, 40000);
     uint64_t end = shard_on(w, leader(w))->state.next;
