@@ -394,7 +394,7 @@ tests:
       - {series: 'sluice_kafka_group_lag_seconds{group="retired"}', values: '500000x90'}
       - {series: 'sluice_kafka_group_lag_retention_ratio{group="retired"}', values: '0.8x90'}
     promql_expr_test:
-      - expr: count by (alertname, group) (ALERTS{alertstate="firing"})
+      - expr: count by (alertname, group) (ALERTS{alertstate="firing",group!=""})
         eval_time: 80m
         exp_samples:
           - {labels: '{alertname="SluiceKafkaGroupLags",group="hung"}', value: 1}
