@@ -39,9 +39,9 @@ function signInPage(message = ""): void {
     h(
       "p.quiet",
       {},
-      "The initial administrator key is in the file ",
-      h("code", {}, "administrator"),
-      " in the first node's data directory.",
+      "The first node has logged which file contains the initial administrator key. With the Debian package, it is ",
+      h("code", {}, "/etc/sluice/secrets/administrator"),
+      ".",
     ),
   );
   document.title = "Sign in: Sluice";
