@@ -56,7 +56,7 @@ install(FILES sluice.conf DESTINATION /etc/sluice COMPONENT sluice EXCLUDE_FROM_
 install(DIRECTORY DESTINATION /etc/sluice COMPONENT sluice-agent EXCLUDE_FROM_ALL)
 install(FILES user.conf DESTINATION lib/systemd/system/sluice.service.d COMPONENT sluice
     EXCLUDE_FROM_ALL)
-install(PROGRAMS create-secrets create-user DESTINATION lib/sluice COMPONENT sluice
+install(PROGRAMS create-secrets create-user DESTINATION libexec/sluice COMPONENT sluice
     EXCLUDE_FROM_ALL)
 foreach(client sluice-worker sluice-agent)
     install(FILES local-node.conf DESTINATION lib/systemd/system/${client}.service.d
