@@ -11,7 +11,7 @@
 #include "server/state/map/map_origins.h"
 #include "server/state/map/map_view.h"
 
-struct table_change {
+struct origin_change {
     struct map_stream *table;
     struct map_resource configs;
 };
@@ -59,7 +59,7 @@ static int pass_keys_to_views(struct controller_machine *m, const struct map_str
         (source->key_name == NULL && !map_stream_is_owned_view(source))) {
         return SLUICE_E_OK;
     }
-    struct table_change *changes = NULL;
+    struct origin_change *changes = NULL;
     size_t n = 0, capacity = 0;
     struct cluster_map *map = NULL; /* is slow to build, and rarely needed */
     uint64_t bytes = m->resource_bytes;
@@ -71,8 +71,8 @@ static int pass_keys_to_views(struct controller_machine *m, const struct map_str
         if (table != NULL) {
             map = map != NULL ? map : controller_machine_map(m);
             ARRAY_GROW(changes, n, capacity, 4);
-            struct table_change *x = &changes[n++];
-            *x = (struct table_change){table, map_resource_ref(&table->configs)};
+            struct origin_change *x = &changes[n++];
+            *x = (struct origin_change){table, map_resource_ref(&table->configs)};
             fits = add_source_keys(map, source, &x->configs);
             bytes += map_resource_bytes(&x->configs) - map_resource_bytes(&table->configs);
         }

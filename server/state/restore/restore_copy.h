@@ -14,7 +14,7 @@ struct restore_copy {
     uint8_t id[16], compacted_id[16], request_id[16];
     /* The source's newest version, whose tags and key replace those in the backup. */
     const struct map_stream *newest;
-    const char *policy; /* NULL: none */
+    const char *policy;          /* NULL: none */
     struct map_resource configs; /* the source's, with the copy's origins (map_origins.h) */
     uint64_t now_ms;
 };

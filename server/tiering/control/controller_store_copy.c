@@ -152,7 +152,8 @@ int store_copy_adapt(struct call *call, const Sluice__StoreRestore *m,
                         "stream %s has too many topic settings, or is a copy of too many others, "
                         "so its copy cannot record its origin: restore it under its own name",
                         source->name);
-    } else if (newest->resource.policy == NULL || derive_policy(newest->resource.policy, arn, &policy)) {
+    } else if (newest->resource.policy == NULL ||
+               derive_policy(newest->resource.policy, arn, &policy)) {
         struct restore_copy copy = {
             .name = m->as_name, .newest = newest, .policy = policy, .now_ms = controller_time(c)};
         copy.configs = configs;
