@@ -5,6 +5,7 @@
 #include "proto/jobs/descriptor.h"
 #include "proto/jobs/releases.h"
 #include "proto/unpack.h"
+#include "proto/util/str.h"
 
 void job_principal_init(struct job_principal *p, const char *region, const char *account,
                         const Sluice__JobInfo *job, const char *name)
@@ -18,12 +19,22 @@ void job_principal_init(struct job_principal *p, const char *region, const char 
     snprintf(p->service, sizeof p->service, "%s.amazonaws.com", d->arn_service);
     snprintf(p->arn, sizeof p->arn, "arn:%s:%s:%s:%s:%s%s", aws_partition(region), d->arn_service,
              region, account, d->arn_type, name);
+    p->channel_arn[0] = '\0';
+    if (job->delivery != NULL && job->delivery->channel != NULL &&
+        str_skip_prefix(&name, "channel.")) {
+        snprintf(p->channel_arn, sizeof p->channel_arn, "arn:%s:kinesis:%s:%s:channel/%s",
+                 aws_partition(region), region, account, name);
+    }
 }
 
 bool job_role_check_trust(const struct rights *r, const char *account, const Sluice__RoleInfo *role,
                           const struct job_principal *p, char err[ERR_MAX])
 {
+    bool is_channel = p->channel_arn[0] != '\0' && r->map->level >= FEATURE_LEVEL_SAFE_DEFAULTS;
     return role_trusts_service(r->access, account, role->name, p->service, p->arn, r->now_ms) ||
+           (is_channel &&
+            role_trusts_service(r->access, account, role->name, "kinesis.amazonaws.com",
+                                p->channel_arn, r->now_ms)) ||
            err_fail(err, "the trust policy of role %s must allow sts:AssumeRole to the service %s",
                     role->name, p->service);
 }
@@ -55,6 +66,47 @@ const Sluice__RoleInfo *job_role_find(const struct access *a, const char *accoun
 {
     return job_has_role(job) ? find_role_by_id(a, account, job->role, job->owner->bound_role)
                              : NULL;
+}
+
+static bool names_existing_role(const struct cluster_map *map, const char *account, const char *arn)
+{
+    struct iam_name name;
+    return iam_name_parse(IAM_ON_ROLE, arn, &name) && strcmp(name.account, account) == 0 &&
+           access_state_find(map->access, ACCESS_ROLE, account, name.name) != NULL;
+}
+
+/* AWS's requests require an ARN, so they specify "role/none" in place of `--role none`. */
+static bool names_role(const char *role)
+{
+    const char *resource = strrchr(role, ':');
+    return role[0] != '\0' && (resource == NULL || strcmp(resource, ":role/" IAM_NO_ROLE) != 0);
+}
+
+const char *job_role_find_unbound(const struct cluster_map *map, const char *account,
+                                  const Sluice__JobInfo *job)
+{
+    const Sluice__DeliveryChannel *channel = job->delivery != NULL ? job->delivery->channel : NULL;
+    const char *role = job->role[0] == '\0' && channel != NULL ? channel->role : job->role;
+    if (job_has_role(job) || !names_role(role)) {
+        bool is_bound = job->owner != NULL && job->owner->bound_output_role != 0;
+        role = is_bound ? "" : job->output_role;
+    } else if (job->mapping != NULL && names_existing_role(map, account, role)) {
+        return NULL; /* its owner only lacked iam:PassRole */
+    }
+    return job->layer == NULL && names_role(role) ? role : NULL;
+}
+
+bool job_role_is_unbound(const struct cluster_map *map, const char *account,
+                         const Sluice__JobInfo *job, char err[ERR_MAX])
+{
+    const char *role =
+        map->level >= FEATURE_LEVEL_SAFE_DEFAULTS ? job_role_find_unbound(map, account, job) : NULL;
+    if (role != NULL) {
+        err_set(err, "the job would run as its owner, not as its role, %.110s. Update %s", role,
+                job->mapping != NULL ? "its function with an existing role, and then the mapping"
+                                     : "it with --role and an existing role");
+    }
+    return role != NULL;
 }
 
 Sluice__JobInfo *job_role_read_function(const struct cluster_map *map, const char *account,
@@ -110,6 +162,9 @@ bool job_role_may_fall_back(const Sluice__JobInfo *mapping, const Sluice__JobInf
 bool job_role_resolve(const struct rights *r, const struct access_object *o,
                       const Sluice__JobInfo *job, struct caller *caller, char err[ERR_MAX])
 {
+    if (job_role_is_unbound(r->map, o->account, job, err)) {
+        return false;
+    }
     bool follows = job->mapping != NULL && job_has_role(job);
     Sluice__JobInfo *function = follows ? job_role_read_function(r->map, o->account, job) : NULL;
     const Sluice__JobInfo *holder = function != NULL ? function : job;

@@ -12,6 +12,7 @@
 /* How trust policies and the conditions of iam:PassRole see a job. */
 struct job_principal {
     char service[48], arn[IAM_ARN_SIZE];
+    char channel_arn[IAM_ARN_SIZE]; /* empty unless the job is a channel of the Kinesis API */
 };
 void job_principal_init(struct job_principal *p, const char *region, const char *account,
                         const Sluice__JobInfo *job, const char *name);
@@ -35,6 +36,13 @@ Sluice__Person job_get_creator(const Sluice__JobInfo *job);
 /* Returns the job's bound role, or NULL if it has none or the role was deleted. */
 const Sluice__RoleInfo *job_role_find(const struct access *a, const char *account,
                                       const Sluice__JobInfo *job);
+/* Returns the role that the job names although it would run as its owner, or NULL. With
+ * authentication, such a job is refused, and a stored one stops at FEATURE_LEVEL_SAFE_DEFAULTS. */
+const char *job_role_find_unbound(const struct cluster_map *map, const char *account,
+                                  const Sluice__JobInfo *job);
+/* Fills `err` and returns true if the stored job has stopped for that reason. */
+bool job_role_is_unbound(const struct cluster_map *map, const char *account,
+                         const Sluice__JobInfo *job, char err[ERR_MAX]);
 /* Returns a mapping's function, which the caller frees. Returns NULL if there is none. */
 Sluice__JobInfo *job_role_read_function(const struct cluster_map *map, const char *account,
                                         const Sluice__JobInfo *mapping);

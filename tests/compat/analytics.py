@@ -29,7 +29,8 @@ clients = [
 ]
 turn = itertools.count()
 program = os.environ["COMPAT_SLUICE"]
-ROLE = "arn:aws:iam::%s:role/service-role/analytics" % account
+ROLE = "arn:aws:iam::%s:role/none" % account
+OTHER_ROLE = "arn:aws:iam::111122223333:role/none"
 CODE = 'CREATE OR REPLACE STREAM "OUT" (ticker VARCHAR(4), n INTEGER);\nCREATE OR REPLACE PUMP "P" AS INSERT INTO "OUT" SELECT STREAM ticker, COUNT(*) FROM "IN_001" GROUP BY ticker, STEP("IN_001".ROWTIME BY INTERVAL \'1\' SECOND);'
 
 
@@ -400,10 +401,11 @@ def changed() -> None:
                 }
             ],
             "OutputUpdates": [
+                {"OutputId": "3.1", "KinesisStreamsOutputUpdate": {"RoleARNUpdate": OTHER_ROLE}},
                 {
                     "OutputId": "4.1",
                     "NameUpdate": "OTHER",
-                    "KinesisStreamsOutputUpdate": {"RoleARNUpdate": ROLE + "2"},
+                    "KinesisStreamsOutputUpdate": {"RoleARNUpdate": OTHER_ROLE},
                     "DestinationSchemaUpdate": {"RecordFormatType": "CSV"},
                 }
             ],
@@ -431,7 +433,7 @@ def changed() -> None:
             "Name": "OTHER",
             "KinesisStreamsOutputDescription": {
                 "ResourceARN": stream_arn("counts"),
-                "RoleARN": ROLE + "2",
+                "RoleARN": OTHER_ROLE,
             },
             "DestinationSchema": {"RecordFormatType": "CSV"},
         },

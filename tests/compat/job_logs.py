@@ -22,7 +22,7 @@ from harness import matches, run, soon
 from logs_client import ARN, DIRECTORY, ENDPOINTS, await_messages, logs, messages, post, sluice
 
 FIRST = ENDPOINTS[0]  # node 1, which has the worker
-ROLE = "arn:aws:iam::000000000000:role/absent"
+ROLE = "arn:aws:iam::000000000000:role/none"
 JSON = {"Content-Type": "application/json"}
 watch, firehose, kinesis, functions = (
     boto3.client(name, endpoint_url=FIRST)

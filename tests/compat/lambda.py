@@ -32,7 +32,7 @@ clients = [
 ]
 turn = itertools.count()
 program = os.environ["COMPAT_SLUICE"]
-ROLE = "arn:aws:iam::%s:role/service-role/functions" % account
+ROLE = "arn:aws:iam::%s:role/none" % account
 NAME = "arn:aws:lambda:%s:%s:function:" % (region, account)
 
 

@@ -71,7 +71,7 @@ const table = [
     ['UpdateAccountSettings', () => ({ MinimumThroughputBillingCommitment: { Status: 'DISABLED' } }), a => equal('it stays so', a.MinimumThroughputBillingCommitment.Status, 'DISABLED')],
     ['StartStreamEncryption', () => ({ ...stream, EncryptionType: 'KMS', KeyId: 'alias/none' }), /^KMS/],
     ['StopStreamEncryption', () => ({ ...stream, EncryptionType: 'KMS', KeyId: 'alias/none' }), /^(KMS|InvalidArgument|ResourceInUse)/],
-    ['CreateChannel', () => ({ ChannelName: 'ch', ServiceExecutionRoleARN: `arn:aws:iam::${account}:role/r`, StreamConfigurationList: [{ StreamARN, RecordConfiguration: { RecordFormatType: 'JSON', GSRSchemaARN: `arn:aws:glue:us-east-1:${account}:schema/a/b` } }] }), /Exception$/],
+    ['CreateChannel', () => ({ ChannelName: 'ch', ServiceExecutionRoleARN: `arn:aws:iam::${account}:role/none`, StreamConfigurationList: [{ StreamARN, RecordConfiguration: { RecordFormatType: 'JSON', GSRSchemaARN: `arn:aws:glue:us-east-1:${account}:schema/a/b` } }] }), /Exception$/],
     ['DescribeChannel', () => ({ ChannelARN: StreamARN.replace('stream/', 'channel/') }), 'ResourceNotFoundException'],
     ['UpdateChannel', () => ({ ChannelARN: StreamARN.replace('stream/', 'channel/') }), 'ResourceNotFoundException'],
     ['DeleteChannel', () => ({ ChannelARN: StreamARN.replace('stream/', 'channel/') }), 'ResourceNotFoundException'],

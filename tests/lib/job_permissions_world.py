@@ -20,7 +20,7 @@ import mock_http
 
 ADMIN = (os.environ["AWS_ACCESS_KEY_ID"], os.environ["AWS_SECRET_ACCESS_KEY"])
 ENDPOINTS = os.environ["KINESIS_ENDPOINTS"].split(",")
-ROLE = "arn:aws:iam::000000000000:role/unused"
+ROLE = "arn:aws:iam::000000000000:role/none"
 CONNECTION = "arn:aws:sluice:*:*:connection/"
 JOBS = ("Allow", ["kinesis:*", "firehose:*", "lambda:*", "kinesisanalytics:*"], "*")
 checks.VERBOSE = True  # shows how far a program came that reaches its time limit

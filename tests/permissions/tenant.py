@@ -12,7 +12,7 @@ import web_identity
 import wire
 from common import ACCOUNT, REGION, SetupError, await_setup
 
-ROLE = f"arn:aws:iam::{ACCOUNT}:role/unused"
+ROLE = f"arn:aws:iam::{ACCOUNT}:role/none"
 AWS_POLICY = "arn:aws:iam::aws:policy/AmazonS3ReadOnlyAccess"
 TRUSTED = {
     "AWS": ACCOUNT,

@@ -17,7 +17,7 @@ from checks import wait_for
 from templates_server import URL, objects
 
 ACCOUNT = "000000000000"
-ROLE = f"arn:aws:iam::{ACCOUNT}:role/any"
+ROLE = f"arn:aws:iam::{ACCOUNT}:role/none"
 ENDPOINT = os.environ["AWS_ENDPOINT_URL_KINESIS"]
 TARGETS = {"firehose": "Firehose_20150804", "kinesis": "Kinesis_20131202", "logs": "Logs_20140328"}
 TLS = ssl.create_default_context(cafile=os.environ["AWS_CA_BUNDLE"])

@@ -32,12 +32,33 @@ static const char *search_tree(json_t *tree, const char *(*get)(const json_t *ob
     return found;
 }
 
-/* Descriptions of jobs that were created natively have the placeholder "role/sluice", which must
- * not replace the job's real role, or its lack of one. `stored` is NULL for a new job. */
+/* Descriptions of jobs that were created natively have the placeholder "role/sluice". */
+static bool is_placeholder(const char *arn)
+{
+    const char *name = strrchr(arn, ':');
+    return name != NULL && strcmp(name, ":role/sluice") == 0;
+}
+
+/* Returns the first role of a list's items, or NULL. A job has one role for all of them, so
+ * *differs is set if an item names another. */
+static const char *find_common_role(json_t *list, bool *differs)
+{
+    const char *first = NULL;
+    for (size_t i = 0; i < json_array_size(list); i++) {
+        const char *role = search_tree(json_array_get(list, i), get_role);
+        if (role != NULL && !is_placeholder(role)) {
+            first = first != NULL ? first : role;
+            *differs |= strcmp(first, role) != 0;
+        }
+    }
+    return first;
+}
+
+/* A placeholder must not replace the job's real role, or its lack of one. `stored` is NULL for a
+ * new job. */
 static char *copy_role(struct call *c, const char *arn, const char *stored)
 {
-    const char *name = arn != NULL ? strrchr(arn, ':') : NULL;
-    bool keeps = name == NULL || (stored != NULL && strcmp(name, ":role/sluice") == 0);
+    bool keeps = arn == NULL || strchr(arn, ':') == NULL || (stored != NULL && is_placeholder(arn));
     const char *role = !keeps ? arn : stored != NULL ? stored : "";
     return call_text(c, (struct aws_text){role, strlen(role)});
 }
@@ -51,15 +72,28 @@ bool call_name_roles(struct call *c, Sluice__JobInfo *job, ProtobufCBinaryData c
     const char *output_role =
         stored != NULL && stored->output_role[0] != '\0' ? stored->output_role : role;
     json_t *all = json_loadb((const char *)configuration.data, configuration.len, 0, NULL);
-    job->role = copy_role(c, search_tree(json_object_get(all, source), get_role), role);
+    bool differs = false;
+    const char *reader = find_common_role(json_object_get(all, source), &differs);
+    /* No request can change the role of a delivery's source, but 'sluice delivery update' can. */
+    if (reader == NULL && (stored == NULL || job->delivery == NULL)) {
+        reader = search_tree(json_object_get(all, source), get_role);
+    }
+    job->role = copy_role(c, reader, role);
     json_object_del(all, source);
     json_t *outputs = output != NULL ? json_object_get(all, output) : all;
     const char *writer = search_tree(outputs, get_processor_role);
+    writer = writer != NULL ? writer : find_common_role(outputs, &differs);
     writer = writer != NULL ? writer : search_tree(outputs, get_role);
     job->output_role = job->role != NULL ? copy_role(c, writer, output_role) : NULL;
     json_decref(all);
     if (job->delivery != NULL && (stored != NULL ? stored : job)->stream[0] == '\0') {
         job->role = job->output_role; /* direct puts need no role to be read */
+    }
+    if (job->output_role != NULL && differs && !caller_may_all(&c->caller)) {
+        call_fail_text(c, AWS_E_InvalidArgumentException,
+                       "An application reads with one role and writes with one role. Give all "
+                       "inputs the same RoleARN, and likewise all outputs.");
+        return false;
     }
     return job->output_role != NULL;
 }

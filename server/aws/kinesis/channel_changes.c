@@ -278,6 +278,7 @@ void kinesis_CreateChannel(struct call *c)
         copy_member(c, c->input, AWS_M_ServiceExecutionRoleARN, &x->channel.role) &&
         set_mutable_settings(c, x) && set_source(c, x) && set_destination(c, x) &&
         call_tags(c, &x->job.tags, &x->job.n_tags)) {
+        x->job.role = x->channel.role;
         call_native(c, FRAME_JOB_CHANGE, &x->m.base, on_channel_stored);
     }
 }
@@ -291,6 +292,8 @@ void kinesis_UpdateChannel(struct call *c)
     }
     x->m.version = job->version;
     x->job.stream = job->stream;
+    x->job.role = job->role;
+    x->job.output_role = job->output_role;
     x->delivery = *job->delivery;
     x->channel = *job->delivery->channel;
     if (set_mutable_settings(c, x)) {

@@ -182,7 +182,8 @@ void channel_reply_description(struct call *c, const Sluice__JobInfo *job, const
     begin_member(w, "ChannelDescription");
     write_identity(c, w, job, status);
     aws_member_write_text(w, "ChannelStatusReason", reason);
-    aws_member_write_text(w, "ServiceExecutionRoleARN", job->delivery->channel->role);
+    aws_member_write_text(w, "ServiceExecutionRoleARN",
+                          text_or_default(job->role, job->delivery->channel->role));
     write_sources(c, w, job, false);
     write_s3_destination(c, w, job->delivery);
     write_logging(w, job->delivery->channel);

@@ -66,6 +66,10 @@ static char *owner_error(const struct cluster_map *map, const Sluice__JobInfo *j
     if (!job_has_owner(job)) {
         return NULL;
     }
+    char err[ERR_MAX];
+    if (job_role_is_unbound(map, job->account, job, err)) {
+        return xstrdup(err);
+    }
     if (job_has_role(job) || by->session != NULL) {
         return job_binding_get_error(map, job);
     }
@@ -75,7 +79,6 @@ static char *owner_error(const struct cluster_map *map, const Sluice__JobInfo *j
         o != NULL ? sluice__user_info__unpack(unpack_memory(), o->n, o->body) : NULL;
     bool inactive = user == NULL || user->disabled || by->kind == CALLER_NOBODY;
     sluice__user_info__free_unpacked(user, NULL);
-    char err[ERR_MAX];
     err_set(err,
             "its owner, user %.*s, was deleted or disabled. Update it as another user to transfer "
             "ownership",

@@ -55,7 +55,7 @@ bool job_binding_requires_role(const Sluice__JobInfo *job)
 }
 
 /* Binds the role that *named refers to, and replaces *named by its ARN. An ARN of no role in the
- * job's account stays unbound, as it did before Sluice had roles. */
+ * job's account stays unbound; see check_roles_are_bound(). */
 static int bind_role(const struct binding_context *x, char **named, char arn[IAM_ARN_SIZE],
                      uint64_t *id)
 {
@@ -109,6 +109,8 @@ static int bind_named_roles(const struct binding_context *x, const Sluice__JobIn
     } else if (requested->role[0] != '\0') {
         next->role = requested->role;
         next->output_role = requested->output_role;
+    } else if (next->role[0] == '\0' && requested->output_role[0] != '\0') {
+        next->role = next->output_role = requested->output_role; /* the job's only role */
     }
     if (strcmp(next->output_role, next->role) == 0 || strcmp(next->output_role, IAM_NO_ROLE) == 0) {
         next->output_role = STRING("");
@@ -117,6 +119,33 @@ static int bind_named_roles(const struct binding_context *x, const Sluice__JobIn
     return code == SLUICE_E_OK && b->owner.bound_role != 0
                ? bind_role(x, &next->output_role, b->output_role, &b->owner.bound_output_role)
                : code;
+}
+
+/* A role is meant to restrict its job, so a misspelled one must not select the owner. Without
+ * authentication nothing is restricted, and templates may name any role. */
+static int check_roles_are_bound(const struct binding_context *x, const Sluice__JobInfo *before,
+                                 const Sluice__JobInfo *next)
+{
+    const struct cluster_map *map = x->rights.map;
+    const char *role = job_role_find_unbound(map, x->account, next);
+    const char *kept = before != NULL && map->level < FEATURE_LEVEL_SAFE_DEFAULTS
+                           ? job_role_find_unbound(map, x->account, before)
+                           : NULL;
+    if (role == NULL || caller_may_all(x->caller) || (kept != NULL && strcmp(kept, role) == 0)) {
+        return SLUICE_E_OK;
+    }
+    if (role != next->role && !job_has_role(next)) {
+        return err_code(SLUICE_E_INVALID, x->err,
+                        "the job names the role %.110s, but would read its source without one: "
+                        "give it an existing role",
+                        role);
+    }
+    return err_code(SLUICE_E_INVALID, x->err,
+                    "there is no role %.110s in this account: %s, or create it with 'sluice role "
+                    "create'",
+                    role,
+                    next->mapping != NULL ? "give the function an existing role"
+                                          : "specify an existing role");
 }
 
 /* A job without a role has its owner's permissions forever, but a session expires and may be
@@ -197,7 +226,7 @@ int job_binding_apply(const struct call *call, const Sluice__JobChange *m,
     if (code == SLUICE_E_OK && !job_has_role(next) && caller_is_role(x.caller)) {
         code = check_session_as_owner(&x);
     }
-    return code;
+    return code == SLUICE_E_OK ? check_roles_are_bound(&x, before, next) : code;
 }
 
 int job_binding_check_role(const struct call *call, const Sluice__JobInfo *job, char err[ERR_MAX])

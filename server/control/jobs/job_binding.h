@@ -22,8 +22,8 @@ char *job_binding_get_error(const struct cluster_map *map, const Sluice__JobInfo
 /* Returns 0 if the caller, or the job for which it acts, may call the job's function. */
 int job_binding_authorize_call(const struct call *call, const char *account,
                                const Sluice__JobInfo *job, char err[ERR_MAX]);
-/* Makes the caller the owner of a created or updated job, and binds the roles that it names if they
- * exist. `before` is the stored job, or NULL. Returns 0, or an error with a message in `err`. */
+/* Makes the caller the owner of a created or updated job, and binds the roles that it names.
+ * `before` is the stored job, or NULL. Returns 0, or an error with a message in `err`. */
 int job_binding_apply(const struct call *call, const Sluice__JobChange *m,
                       const Sluice__JobInfo *before, Sluice__JobInfo *next,
                       struct job_binding *storage, char err[ERR_MAX]);

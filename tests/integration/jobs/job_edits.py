@@ -7,7 +7,7 @@ from pathlib import Path
 
 import mock_http
 from checks import check, equal, until
-from job_permissions_world import aws
+from job_permissions_world import ROLE, aws
 from query_world import create_stream, directory, put, records, run_cases, sluice, worker
 
 ROUND = 50
@@ -84,12 +84,12 @@ def an_application_keeps_and_rebuilds_its_state():
             SUM("v") OVER (ROWS 100 PRECEDING) FROM "IN_001";"""
     for name in ("k", "k_out"):
         create_stream(name)
-    arn, role = "arn:aws:kinesis:us-east-1:000000000000:stream/", "arn:aws:iam::000000000000:role/r"
+    arn = "arn:aws:kinesis:us-east-1:000000000000:stream/"
     schema = {
         "RecordFormat": {"RecordFormatType": "JSON"},
         "RecordColumns": [{"Name": "v", "SqlType": "BIGINT", "Mapping": "$.v"}],
     }
-    source = {"ResourceARN": arn + "k", "RoleARN": role}
+    source = {"ResourceARN": arn + "k", "RoleARN": ROLE}
     api = aws("kinesisanalytics")
     api.create_application(
         ApplicationName="k",

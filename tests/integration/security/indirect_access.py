@@ -94,7 +94,7 @@ def recipients() -> None:
     check("another user's function needs the source", "GetRecords" in deploy("f"))
     check("so does a connection", is_denied(move))
     create_function("own", ann)
-    create_function("bound", Role=ROLE.replace("unused", "run"))
+    create_function("bound", Role=ROLE.replace("none", "run"))
     for name in "own", "bound":
         sluice(*f"mapping create {name} --from source --function {name}".split())
         sluice(*f"{DELIVER} {name} --transform function:{name}".split())

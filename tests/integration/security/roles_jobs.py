@@ -154,12 +154,12 @@ def function_and_mapping() -> None:
         name="f",
         role=IAM + "role/source",
     )
-    create_function("f", late)
+    create_function("f", ROLE)
     functions.publish_version(FunctionName="f")
     create_role("late", trusts, allow("kinesis:PutRecord", STREAM + "orders"))
-    equal("creating the role binds nothing", invoke("f")["SessionToken"], None)
-    functions.update_function_configuration(FunctionName="f", Description="now")
-    check("an update binds it", until(18, lambda: invoke("f")["SessionToken"]))
+    equal("without a role there is no session", invoke("f")["SessionToken"], None)
+    functions.update_function_configuration(FunctionName="f", Role=late)
+    check("an update binds one", until(18, lambda: invoke("f")["SessionToken"]))
     put(invoke("f"), node=2)
     refused("more than the role", "AccessDenied", put, session=invoke("f"), stream="clicks")
     equal("code published before has no credentials", invoke("f:1")["SessionToken"], None)
@@ -222,7 +222,9 @@ def mistakes() -> None:
     sluice("mapping", "create", "g", "--from", "clicks", "--function", "g")
     (mapping,) = functions.list_event_source_mappings(FunctionName="g")["EventSourceMappings"]
     equal("Lambda reports the default start", mapping["StartingPosition"], "TRIM_HORIZON")
-    reports("runs without a role", "function", "update", "g", "--role", IAM + "role/typo")
+    reports("there is no role", "function", "update", "g", "--role", IAM + "role/typo")
+    reports(f"runs as     {IAM}role/next", "function", "describe", "g")
+    sluice("function", "update", "g", "--role", "none")
     reports("runs as     admin", "function", "describe", "g")
     reports("without one as admin", "mapping", "describe", "g")
     for command in "describe", "logs":
@@ -265,5 +267,6 @@ def session_as_owner() -> None:
     equal("its code gets no credentials", invoke("owned")["SessionToken"], None)
 
 
-for part in sys.argv[2:]:
-    globals()[part]()
+if __name__ == "__main__":
+    for part in sys.argv[2:]:
+        globals()[part]()
