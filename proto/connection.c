@@ -10,6 +10,7 @@
 #include "proto/jobs/destination.h"
 #include "proto/util/array.h"
 #include "proto/util/err.h"
+#include "proto/util/str.h"
 
 #define TLS(name) SLUICE__CONNECTION__TLS__##name
 
@@ -60,7 +61,21 @@ static const char *find_user_end(const char *address)
     return memrchr(address, '@', strcspn(address, "/"));
 }
 
+static bool is_loopback(const char *address)
+{
+    size_t n = address[0] == '[' ? strcspn(address, "]") + 1 : strcspn(address, ":/");
+    return (str_has_prefix(address, "127.") && strspn(address, "0123456789.") == n) ||
+           (n == strlen("localhost") && str_has_prefix(address, "localhost")) ||
+           str_has_prefix(address, "[::1]");
+}
+
 /* ---- TLS ---- */
+
+bool connection_follows_tls_default(const Sluice__Connection *c)
+{
+    return is_database(c) && c->ca[0] == '\0' && find_options(c->address)[0] == '\0' &&
+           !is_loopback(c->address);
+}
 
 /* Returns the protection that the address and `ca` request, ignoring the field `tls`. */
 static enum connection_security get_requested_security(const Sluice__Connection *c)
@@ -69,7 +84,8 @@ static enum connection_security get_requested_security(const Sluice__Connection 
         return strncmp(c->address, "https://", 8) == 0 ? CONNECTION_VERIFIED : CONNECTION_PLAIN;
     }
     const struct sslmode *mode = find_sslmode(c->address);
-    return c->ca[0] != '\0' || mode == NULL ? CONNECTION_VERIFIED : mode->security;
+    bool by_default = c->tls_by_default && connection_follows_tls_default(c);
+    return c->ca[0] != '\0' || mode == NULL || by_default ? CONNECTION_VERIFIED : mode->security;
 }
 
 enum connection_security connection_get_security(const Sluice__Connection *c)
@@ -210,7 +226,7 @@ static void rewrite_database_address(Sluice__Connection *c, bool for_worker)
     int len = (int)(options - host);
     if (find_sslmode(c->address) == NULL) {
         options = strcasestr(options, "password") != NULL ? "?***" : options;
-    } else if (for_worker && c->tls != TLS(UNSET) &&
+    } else if (for_worker && (c->tls != TLS(UNSET) || connection_follows_tls_default(c)) &&
                connection_get_security(c) >= CONNECTION_UNVERIFIED) {
         options = sslmode_option;
         mode = connection_get_sslmode(c);

@@ -19,6 +19,9 @@ enum connection_security {
     CONNECTION_VERIFIED    /* TLS; certificate chain and host name are verified */
 };
 enum connection_security connection_get_security(const Sluice__Connection *c);
+/* Returns true if the field `tls_by_default` decides whether the connection requires TLS: it is
+ * for a database on another machine, and has neither an sslmode nor CA certificates. */
+bool connection_follows_tls_default(const Sluice__Connection *c);
 
 /* Returns the sslmode that libpq must use for a database connection. */
 const char *connection_get_sslmode(const Sluice__Connection *c);

@@ -308,7 +308,7 @@ static bool same_connections(const Sluice__JobTaskReply *a, const Sluice__JobTas
     for (size_t i = 0; same && i < a->n_connections; i++) {
         const Sluice__Connection *x = a->connections[i], *y = b->connections[i];
         same = strcmp(x->name, y->name) == 0 && x->created_ms == y->created_ms &&
-               x->updated_ms == y->updated_ms;
+               x->updated_ms == y->updated_ms && strcmp(x->address, y->address) == 0;
     }
     return same;
 }

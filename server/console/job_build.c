@@ -245,6 +245,7 @@ static bool build_connection(struct job_build *b, Sluice__Connection *c)
     const struct job_option_input input = make_input(b);
     bool had_warning = c->warning[0] != '\0';
     job_string_set(&c->warning, "", 0);
+    c->tls_by_default |= b->creating;
     return check_option_names(b, connection_options, NULL) &&
            restore_defaults(b, connection_options, &c->base) &&
            job_options_apply(connection_options, b->creating, &input, &c->base, b->err) &&

@@ -247,6 +247,7 @@ static bool apply_options(struct cli *c, Sluice__Connection *x, const Sluice__Co
     const bool is_new = stored == NULL;
     char err[ERR_MAX];
     job_string_set(&x->warning, "", 0);
+    x->tls_by_default |= is_new;
     if (!cli_connection_apply_options(c, x, is_new) || !apply_tls_options(c, x, stored)) {
         return false;
     }

@@ -20,6 +20,13 @@ static const struct level_check checks[] = {
      "Before 'sluice cluster release', make sure that the policy allows kms:Decrypt for readers, "
      "kms:GenerateDataKey for writers, and the key's administration. If it names only the "
      "account's root, the callers' own policies must allow these too."},
+    {"job_role_unbound", level_check_job_roles,
+     "Update the job with '--role NAME' and an existing role, or with '--role none'. For a "
+     "mapping, do that for its function, and then update the mapping."},
+    {"connection_needs_tls", level_check_connections,
+     "Run 'sluice connection update NAME' with '--ca FILE', or with an address that ends in "
+     "'?sslmode=verify-full', and then 'sluice connection test NAME'. For a server without TLS, "
+     "use '?sslmode=disable'."},
     {NULL, NULL, NULL},
 };
 

@@ -27,5 +27,7 @@ void level_notices_add(struct level_notices *notices, const char *format, ...)
 
 /* The checks. They run for every request, on the controller's lane, and c->map is not NULL. */
 void level_check_key_policies(struct controller *c, struct level_notices *notices);
+void level_check_job_roles(struct controller *c, struct level_notices *notices);
+void level_check_connections(struct controller *c, struct level_notices *notices);
 
 #endif

@@ -48,7 +48,7 @@ static bool may_name_directory(const struct call *call, const char *account,
          strcmp(s->objects[i].account, account) == 0;
          i++) {
         int code;
-        Sluice__Connection *other = connection_shown(&s->objects[i], NULL, &code);
+        Sluice__Connection *other = connection_shown(call->c->map, &s->objects[i], NULL, &code);
         if (other != NULL && other->kind == next->kind && strcmp(other->name, next->name) != 0 &&
             directories_overlap(other->address, next->address)) {
             allowed = may_share_directory(call, other, next->name);

@@ -46,8 +46,8 @@ static Sluice__Connection *read_connection(const struct access_object *o)
     return sluice__connection__unpack(unpack_memory(), o->n, o->body);
 }
 
-Sluice__Connection *connection_shown(const struct access_object *o, const struct keyring *ring,
-                                     int *code)
+Sluice__Connection *connection_shown(const struct cluster_map *map, const struct access_object *o,
+                                     const struct keyring *ring, int *code)
 {
     Sluice__Connection *x = read_connection(o);
     *code = x != NULL ? SLUICE_E_OK : SLUICE_E_CORRUPT;
@@ -62,6 +62,7 @@ Sluice__Connection *connection_shown(const struct access_object *o, const struct
     }
     x->name = xstrdup(o->name);
     x->account = xstrdup(o->account);
+    x->tls_by_default = map->level >= FEATURE_LEVEL_SAFE_DEFAULTS;
     connection_prepare_reply(x, ring != NULL);
     free(x->sealed.data);
     x->sealed = (ProtobufCBinaryData){0};
@@ -133,6 +134,15 @@ const struct access_object *connection_find_for_job(const struct cluster_map *ma
     return find_connection(map, account, *need->name, need->kind, job, skip_own);
 }
 
+Sluice__Connection *job_read_destination(const struct cluster_map *map, const char *account,
+                                         const Sluice__JobInfo *stored, const Sluice__Delivery *d)
+{
+    const struct access_object *o =
+        find_connection(map, account, d->connection, d->to, stored, d->connection[0] == '\0');
+    int code;
+    return o != NULL ? connection_shown(map, o, NULL, &code) : NULL;
+}
+
 /* ---- reading ---- */
 
 static bool may_describe(const struct call *call, const struct access_object *o)
@@ -186,7 +196,7 @@ void read_connections(struct call *call)
             (m->name[0] != '\0' && strcmp(o->name, m->name) != 0)) {
             break;
         }
-        Sluice__Connection *x = connection_shown(o, NULL, &code);
+        Sluice__Connection *x = connection_shown(call->c->map, o, NULL, &code);
         if (x != NULL) {
             mask_url(call, o, x);
             list[reply.n_connections++] = x;
@@ -329,6 +339,23 @@ static int authorize_redirection(struct connection_change *x, const Sluice__Conn
                : SLUICE_E_OK;
 }
 
+/* Returns why the change could reveal a secret, or NULL. */
+static const char *find_exposure(const struct cluster_map *map, const Sluice__Connection *old,
+                                 Sluice__Connection next)
+{
+    Sluice__Connection before = old != NULL ? *old : (Sluice__Connection)SLUICE__CONNECTION__INIT;
+    next.tls_by_default = before.tls_by_default = map->level >= FEATURE_LEVEL_SAFE_DEFAULTS;
+    bool has_old_default =
+        connection_follows_tls_default(&before) && strcmp(before.address, next.address) == 0;
+    if (!next.tls_by_default && connection_follows_tls_default(&next) && !has_old_default) {
+        return "the password could be sent without TLS until the cluster has feature level 19: "
+               "end the address with ?sslmode=verify-full, or ?sslmode=disable to accept that";
+    }
+    /* Otherwise a user who may change a connection could have its secret sent to their server. */
+    bool keeps_secret = next.sealed.len > 0 && next.secret[0] == '\0';
+    return keeps_secret ? connection_needs_secret(&before, &next) : NULL;
+}
+
 /* Validates the requested connection and encodes it into the log entry. It replaces `old` entirely,
  * except that an empty secret keeps the stored one. */
 static int encode_connection(struct connection_change *x, const Sluice__Connection *old)
@@ -350,12 +377,11 @@ static int encode_connection(struct connection_change *x, const Sluice__Connecti
     if (!connection_check_security(&next, x->err)) {
         return SLUICE_E_INVALID;
     }
-    /* Otherwise a user who may change a connection could have its secret sent to their server. */
-    bool keeps_secret = next.sealed.len > 0 && next.secret[0] == '\0';
-    const char *reason = keeps_secret ? connection_needs_secret(old, &next) : NULL;
+    const char *reason = find_exposure(x->c->map, old, next);
     if (reason != NULL) {
         return err_code(SLUICE_E_INVALID, x->err, "%s", reason);
     }
+    next.tls_by_default = false; /* it is not stored */
     if (next.secret[0] != '\0') {
         int code = seal_secret(x, next.secret, sealed);
         if (code != SLUICE_E_OK) {
@@ -489,8 +515,9 @@ static void on_applied(struct call *call, const struct controller_result *r)
         Sluice__ConnectionReply reply = SLUICE__CONNECTION_REPLY__INIT;
         Sluice__Connection name_only = SLUICE__CONNECTION__INIT;
         /* A repeated request id gets a reply about whatever is stored now. */
-        Sluice__Connection *stored =
-            o != NULL && may_describe(call, o) ? connection_shown(o, NULL, &code) : NULL;
+        Sluice__Connection *stored = o != NULL && may_describe(call, o)
+                                         ? connection_shown(call->c->map, o, NULL, &code)
+                                         : NULL;
         name_only.name = m->connection->name;
         name_only.account = m->account;
         reply.connection = stored != NULL ? stored : &name_only;

@@ -20,7 +20,7 @@ static int open_connection(const struct call *call, const Sluice__ConnectionTest
         return err_code(SLUICE_E_NOT_FOUND, err, "there is no connection %s", m->name);
     }
     int code;
-    out->v[0] = connection_shown(o, ring, &code);
+    out->v[0] = connection_shown(call->c->map, o, ring, &code);
     out->n = out->v[0] != NULL;
     return code;
 }
@@ -59,7 +59,7 @@ static int open_registry(const struct call *call, const char *account, const cha
     if (code != SLUICE_E_OK) {
         return err_code(code, err, "%s", reason);
     }
-    out->v[0] = connection_shown(o, ring, &code);
+    out->v[0] = connection_shown(call->c->map, o, ring, &code);
     out->n = out->v[0] != NULL;
     return code;
 }

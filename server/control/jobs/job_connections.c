@@ -130,7 +130,8 @@ static int open_one(const struct call *call, const Sluice__JobInfo *job,
     const struct access_object *object =
         pending ? o->pending : connection_find_for_job(call->c->map, o->account, job, need);
     int code = SLUICE_E_OK;
-    Sluice__Connection *c = object != NULL ? connection_shown(object, o->keyring, &code) : NULL;
+    Sluice__Connection *c =
+        object != NULL ? connection_shown(call->c->map, object, o->keyring, &code) : NULL;
     if (c != NULL) {
         out->v[out->n++] = c;
     }
@@ -170,7 +171,7 @@ static Sluice__Connection *read_needed(const struct cluster_map *map, const char
 {
     const struct access_object *o = connection_find_for_job(map, account, job, need);
     int code;
-    return o != NULL ? connection_shown(o, NULL, &code) : NULL;
+    return o != NULL ? connection_shown(map, o, NULL, &code) : NULL;
 }
 
 bool job_connections_grant(const struct rights *r, const struct caller *owner, const char *account,

@@ -13,6 +13,10 @@ const struct access_object *job_find(const struct cluster_map *map, const char *
  * malformed. The caller releases the result with job_free(). */
 Sluice__JobInfo *job_read(const struct cluster_map *map, const struct access_object *o);
 void job_free(Sluice__JobInfo *job);
+/* Returns the connection, without its secret, to which a delivery with these settings would write,
+ * or NULL. `stored` is NULL for a new delivery. The caller frees the result. */
+Sluice__Connection *job_read_destination(const struct cluster_map *map, const char *account,
+                                         const Sluice__JobInfo *stored, const Sluice__Delivery *d);
 /* Returns true if the job's hidden streams exist and the job is not being deleted. */
 bool job_is_ready(const struct cluster_map *map, const Sluice__JobInfo *job);
 

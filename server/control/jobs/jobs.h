@@ -30,8 +30,8 @@ struct crypt_bytes connection_context(const char *account, const char *name,
                                       char out[CONNECTION_CONTEXT_MAX]);
 /* Decodes a connection without its secret. If `ring` is not NULL, it also decrypts the secret and
  * sets *code. The caller wipes the secret and calls sluice__connection__free_unpacked(). */
-Sluice__Connection *connection_shown(const struct access_object *o, const struct keyring *ring,
-                                     int *code);
+Sluice__Connection *connection_shown(const struct cluster_map *map, const struct access_object *o,
+                                     const struct keyring *ring, int *code);
 
 /* Creates and deletes the hidden streams of jobs. */
 void reconcile_jobs(struct controller *c, const struct cluster_map *map);

@@ -66,7 +66,7 @@ char *own_connection_read_secret(const struct cluster_map *map, const struct key
                                                             job->account, job->delivery->connection)
                                         : NULL;
     int code;
-    Sluice__Connection *connection = o != NULL ? connection_shown(o, ring, &code) : NULL;
+    Sluice__Connection *connection = o != NULL ? connection_shown(map, o, ring, &code) : NULL;
     if (connection == NULL) {
         return NULL;
     }

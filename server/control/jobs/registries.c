@@ -31,7 +31,7 @@ int registry_authorize(const struct call *call, const char *account, const char 
     char missing[ERR_MAX];
     *out = find_registry(call->c->map, account, name, missing);
     int code = SLUICE_E_OK;
-    Sluice__Connection *c = *out != NULL ? connection_shown(*out, NULL, &code) : NULL;
+    Sluice__Connection *c = *out != NULL ? connection_shown(call->c->map, *out, NULL, &code) : NULL;
     const struct rights r = call_rights(call);
     /* The rules are those of jobs. Only a user who could use a connection learns that it is
      * missing. */

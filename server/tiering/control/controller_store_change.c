@@ -180,7 +180,7 @@ Sluice__Connection *store_connection_open(const struct call *call, const char *a
         return NULL;
     }
     *code = SLUICE_E_KEY_UNAVAILABLE;
-    Sluice__Connection *x = ring != NULL ? connection_shown(o, ring, code) : NULL;
+    Sluice__Connection *x = ring != NULL ? connection_shown(call->c->map, o, ring, code) : NULL;
     if (x == NULL) {
         err_set(err, "cannot decrypt the secret of connection %s: %s", name,
                 sluice_error_text(*code));

@@ -54,6 +54,37 @@ static void test_modes_and_warnings(void **state)
     assert_non_null(strstr(warning, "worker's own credentials"));
 }
 
+static void test_default_of_an_address_without_a_mode(void **state)
+{
+    (void)state;
+    static const struct {
+        const char *address;
+        Sluice__Connection__Tls tls;
+        const char *for_worker;
+    } cases[] = {
+        {"h:1/d", TLS(VERIFY), "h:1/d?sslmode=verify-full"},
+        {"h/d", TLS(UNSET), "h/d?sslmode=verify-full"},
+        {"h/d", TLS(NO_VERIFY), "h/d?sslmode=require"},
+        {"127.0.0.1.example/d", TLS(VERIFY), "127.0.0.1.example/d?sslmode=verify-full"},
+        {"localhost.example/d", TLS(VERIFY), "localhost.example/d?sslmode=verify-full"},
+        {"[::12]:1/d", TLS(VERIFY), "[::12]:1/d?sslmode=verify-full"},
+        {"h/d?sslmode=prefer", TLS(VERIFY), "h/d?sslmode=prefer"},
+        {"127.0.0.2:1/d", TLS(VERIFY), "127.0.0.2:1/d"},
+        {"localhost/d", TLS(VERIFY), "localhost/d"},
+        {"[::1]:1/d", TLS(VERIFY), "[::1]:1/d"},
+    };
+    for (size_t i = 0; i < ARRAY_LEN(cases); i++) {
+        Sluice__Connection stored = database(cases[i].address, "", cases[i].tls);
+        uint8_t body[200];
+        size_t len = sluice__connection__pack(&stored, body);
+        Sluice__Connection *c = sluice__connection__unpack(NULL, len, body);
+        c->tls_by_default = true;
+        connection_prepare_reply(c, true);
+        assert_string_equal(c->address, cases[i].for_worker);
+        sluice__connection__free_unpacked(c, NULL);
+    }
+}
+
 static void test_changes_of_a_legacy_connection(void **state)
 {
     (void)state;
@@ -107,6 +138,7 @@ static void test_addresses_in_replies(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {cmocka_unit_test(test_modes_and_warnings),
+                                       cmocka_unit_test(test_default_of_an_address_without_a_mode),
                                        cmocka_unit_test(test_changes_of_a_legacy_connection),
                                        cmocka_unit_test(test_addresses_in_replies)};
     return cmocka_run_group_tests(tests, NULL, NULL);
