@@ -7,6 +7,7 @@
 
 #include "client/remote/aws_credentials.h"
 #include "client/remote/s3_impl.h"
+#include "client/remote/sign.h"
 #include "proto/base.h"
 #include "proto/base64.h"
 #include "proto/crc32c.h"
@@ -29,6 +30,7 @@ struct s3 {
     struct remote *remote;
     struct aws_credentials *credentials; /* NULL if the remote has its own key */
     bool virtual_hosted;
+    char owner[64];               /* see s3_expect_owner() */
     atomic_bool needs_md5;        /* the store has refused an upload with another checksum */
     atomic_bool lacks_conditions; /* it has refused an upload because of If-None-Match */
 };
@@ -70,6 +72,11 @@ void s3_close(struct s3 *s)
         remote_close(s->remote);
         free(s);
     }
+}
+
+void s3_expect_owner(struct s3 *s, const char *account)
+{
+    snprintf(s->owner, sizeof s->owner, "%s", account);
 }
 
 /* ---- calls ---- */
@@ -196,7 +203,17 @@ int s3_call(struct s3 *s, const char *bucket, const char *key, struct remote_req
         q->subdomain = bucket;
         q->path = key[0] != '\0' ? strchr(path + 1, '/') : "/";
     }
-    int e = send_signed(s, q, a);
+    struct remote_request sent = *q;
+    struct remote_header headers[SIGN_HEADERS_MAX];
+    if (s->owner[0] != '\0') {
+        sluice_assert(q->n_headers < ARRAY_LEN(headers));
+        for (size_t i = 0; i < q->n_headers; i++) {
+            headers[i] = q->headers[i];
+        }
+        headers[sent.n_headers++] = (struct remote_header){"X-Amz-Expected-Bucket-Owner", s->owner};
+        sent.headers = headers;
+    }
+    int e = send_signed(s, &sent, a);
     free(path);
     if (e != 0) {
         s3_set_error(err, sluice_error_name(e), a->error);

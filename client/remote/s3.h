@@ -27,6 +27,9 @@ int s3_open(const struct remote_options *o, struct s3 **out, const char **err);
 int s3_open_with(const struct remote_options *o, struct aws_credentials *credentials,
                  struct s3 **out, const char **err);
 void s3_close(struct s3 *s);
+/* Makes AWS refuse all further requests unless the bucket belongs to this account. Call it before
+ * the first request. "" expects no owner. */
+void s3_expect_owner(struct s3 *s, const char *account);
 
 struct s3_object {
     const char *bucket, *key; /* not URL-encoded */

@@ -48,6 +48,7 @@ Sluice__Delivery delivery_of_backup(const Sluice__Delivery *d)
     backup.to = delivery_get_backup_kind(d);
     backup.connection = d->backup_connection;
     backup.objects = d->backup;
+    backup.channel = d->channel;
     return backup;
 }
 

@@ -26,7 +26,7 @@ clients = [
 ]
 turn = itertools.count()
 program = os.environ["COMPAT_SLUICE"]
-ROLE = "arn:aws:iam::%s:role/firehose" % account
+ROLE = "arn:aws:iam::%s:role/none" % account
 BUCKET = "arn:aws:s3:::logs"
 
 
@@ -258,7 +258,7 @@ def from_a_stream():
         },
         AmazonopensearchserviceDestinationConfiguration={
             "RoleARN": ROLE,
-            "ClusterEndpoint": "https://search",
+            "ClusterEndpoint": "http://127.0.0.1:9",
             "IndexName": "orders",
             "S3Configuration": {"RoleARN": ROLE, "BucketARN": BUCKET},
         },

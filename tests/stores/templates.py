@@ -241,11 +241,13 @@ def a_bucket_gets_a_mappings_failures() -> Iterator:
         assert json.loads(report["payload"]) in server.calls["failing"]
 
 
-def create_channel(name: str, stream: str, form: str, refused: str = "", **storage: str) -> dict:
+def create_channel(
+    name: str, stream: str, form: str, refused: str = "", role: str = ROLE, **storage: str
+) -> dict:
     owned = {"BucketARN": "arn:aws:s3:::channels", "ExpectedBucketOwner": ACCOUNT}
     s3 = {"StorageConfiguration": owned | {"CompressionType": "NONE"} | storage}
     s3["DeadLetterQueueS3Configuration"] = owned | {"ErrorOutputPrefix": f"{form}/"}
-    request = {"ChannelName": name, "ServiceExecutionRoleARN": ROLE, "Tags": {"a": "1"}}
+    request = {"ChannelName": name, "ServiceExecutionRoleARN": role, "Tags": {"a": "1"}}
     request["S3DestinationConfiguration"] = s3 | {"DataFreshnessInSeconds": 1}
     request["LoggingConfiguration"] = {"CloudWatchLogs": {"Enabled": name == "a"}}
     source = {"StreamARN": stream, "RecordConfiguration": {"RecordFormatType": form}}
@@ -259,9 +261,17 @@ def channels_deliver() -> Iterator:
     call("logs:CreateLogGroup", **log_group)
     first = create_channel("a", stream, "JSON", CompressionType="GZIP")
     cold = {"BucketARN": "arn:aws:s3:::cold", "StorageClass": "GLACIER_IR"}
-    second = create_channel(
-        "b" * 128, stream, "STRING", OutputKeyTemplate="!{stream-name}/x!{extension:.txt}", **cold
-    )
+    cold |= {"ExpectedBucketOwner": "1" * 12}
+    cold |= {"OutputKeyTemplate": "!{stream-name}/x!{extension:.txt}"}
+    role = f"arn:aws:iam::{ACCOUNT}:role/channel"
+    create_channel("b" * 128, stream, "STRING", "there is no role", role)
+    trust = {"Effect": "Allow", "Action": "sts:AssumeRole"}
+    trust |= {"Principal": {"Service": "kinesis.amazonaws.com"}}
+    iam = session.create_client("iam", "us-east-1", endpoint_url=ENDPOINT)
+    iam.create_role(RoleName="channel", AssumeRolePolicyDocument=json.dumps({"Statement": trust}))
+    sluice("role attach channel AmazonKinesisReadOnlyAccess")
+    second = create_channel("b" * 128, stream, "STRING", "", role, **cold)
+    assert f"runs as     {role}" in sluice(f"delivery describe channel.{second['ChannelId']}")
     put("source", b"{}", b"text", b"\xff")
     create_channel("a", stream, "JSON", "ResourceInUseException")
     create_channel("c", stream + "x", "JSON", "ResourceNotFoundException")
@@ -277,6 +287,7 @@ def channels_deliver() -> Iterator:
     ((key, data),) = list_objects("cold/").items()
     assert re.fullmatch(r"cold/source/x-[^/]+\.txt", key) and data == b"{}text", key
     assert server.storage_classes["cold"] == "GLACIER_IR"
+    assert (server.owners["cold"], server.owners["channels"]) == ("1" * 12, ACCOUNT)
     assert list(read_failures("channels/STRING/")) == [b"\xff"]
     wait_for(
         list_deliveries,

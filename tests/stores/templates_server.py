@@ -20,6 +20,7 @@ from botocore.credentials import Credentials
 TOKEN, SECRET, REGION = "hec-token", "search-secret", "eu-west-1"
 objects: dict[str, bytes] = {}  # by "BUCKET/KEY"
 storage_classes: dict[str, str] = {}  # by bucket
+owners: dict[str, str] = {}  # the expected owner, by bucket
 withheld: list[str] = []  # keys in the bucket "slow" whose PUT got no response
 responding = threading.Event()
 received = collections.defaultdict(list)  # by collector: the bodies, whose indexes are their ackIds
@@ -37,6 +38,7 @@ class Handler(mock_http.Handler):
         key = unquote(self.path[1:])
         objects[key] = self.body
         storage_classes[key.split("/")[0]] = self.headers["X-Amz-Storage-Class"]
+        owners[key.split("/")[0]] = self.headers["X-Amz-Expected-Bucket-Owner"]
         if key.startswith("slow/"):
             withheld.append(key)
             responding.wait()

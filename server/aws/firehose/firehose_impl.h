@@ -48,8 +48,9 @@ bool destination_parse(struct call *c, const struct aws_value *input,
 /* Fails the call and returns false if a configuration or update in a request has members that
  * cannot be honored. Stored configurations may have them, because releases accepted them. */
 bool destination_check_request(struct call *c, const struct aws_value *v);
-/* Applies the call's UpdateDestination request to *d. Returns false if the call has been failed. */
-bool destination_apply_update(struct call *c, struct firehose_destination *d);
+/* Applies the call's UpdateDestination request to *d. Returns the request's member with the
+ * update, or NULL if the call has been failed. */
+const struct aws_value *destination_apply_update(struct call *c, struct firehose_destination *d);
 /* Serializes the CreateDeliveryStream input that would create this delivery, without secrets, as
  * JSON in the call's arena. Returns false if the call has been failed. */
 bool destination_pack(struct call *c, const char *name, const struct firehose_destination *d,
@@ -58,6 +59,13 @@ bool destination_pack(struct call *c, const char *name, const struct firehose_de
  * describes the job's native settings. Returns NULL if the call has been failed. */
 const struct aws_value *destination_unpack(struct call *c, const Sluice__JobInfo *job,
                                            ProtobufCBinaryData text);
+
+/* ---- endpoints (firehose_endpoint.c) ---- */
+
+/* Fails the call and returns false if the configuration or update `v` names another server than
+ * the one to which `d` would write. `stored` is NULL for a new delivery. */
+bool destination_check_endpoint(struct call *c, const struct aws_value *v,
+                                const Sluice__JobInfo *stored, const Sluice__Delivery *d);
 
 /* ---- settings (firehose_settings.c) ---- */
 

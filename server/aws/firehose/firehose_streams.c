@@ -128,11 +128,10 @@ void firehose_CreateDeliveryStream(struct call *c)
         call_fail_text(c, AWS_E_InvalidArgumentException, "A delivery to Splunk needs HECToken.");
         return;
     }
-    if (aws_member(c->input, AWS_M_DeliveryStreamEncryptionConfigurationInput) != NULL &&
-        aws_text_is(
-            aws_member_text(aws_member(c->input, AWS_M_DeliveryStreamEncryptionConfigurationInput),
-                            AWS_M_KeyType),
-            "CUSTOMER_MANAGED_CMK")) {
+    const struct aws_value *encryption =
+        aws_member(c->input, AWS_M_DeliveryStreamEncryptionConfigurationInput);
+    if (aws_text_is(aws_member_text(encryption, AWS_M_KeyType), "CUSTOMER_MANAGED_CMK") ||
+        aws_member_text(encryption, AWS_M_KeyARN).n > 0) {
         call_fail_text(
             c, AWS_E_InvalidArgumentException,
             "Set the key with StartDeliveryStreamEncryption once the delivery stream is ACTIVE.");
@@ -140,7 +139,7 @@ void firehose_CreateDeliveryStream(struct call *c)
     }
     d.created_level = c->k->lane->map != NULL ? c->k->lane->map->level : 0;
     struct firehose_settings *s = firehose_settings(c, &d);
-    if (s == NULL) {
+    if (s == NULL || !destination_check_endpoint(c, d.v, NULL, &s->delivery)) {
         return;
     }
     x->m = call_job_change(c, SLUICE__JOB_CHANGE__CHANGE__CREATE, &x->job,
@@ -167,7 +166,8 @@ void firehose_UpdateDestination(struct call *c)
     }
     /* a delivery that an older version accepted with such an option can still be updated */
     bool had_schema_problem = firehose_schema_problem(&d) != NULL;
-    if (!destination_apply_update(c, &d) || (!had_schema_problem && !check_schema(c, &d))) {
+    const struct aws_value *change = destination_apply_update(c, &d);
+    if (change == NULL || (!had_schema_problem && !check_schema(c, &d))) {
         return;
     }
     struct firehose_settings *s = firehose_settings(c, &d);
@@ -175,7 +175,8 @@ void firehose_UpdateDestination(struct call *c)
         return;
     }
     firehose_settings_merge(job->delivery, before, s);
-    if (!destination_pack(c, job->name, &d, &s->delivery.aws)) {
+    if (!destination_check_endpoint(c, change, job, &s->delivery) ||
+        !destination_pack(c, job->name, &d, &s->delivery.aws)) {
         return;
     }
     x->m = call_job_change(c, SLUICE__JOB_CHANGE__CHANGE__UPDATE, &x->job,
@@ -300,12 +301,13 @@ void firehose_StartDeliveryStreamEncryption(struct call *c)
         aws_member(c->input, AWS_M_DeliveryStreamEncryptionConfigurationInput);
     bool own = !aws_text_is(aws_member_text(v, AWS_M_KeyType), "CUSTOMER_MANAGED_CMK");
     struct aws_text key = aws_member_text(v, AWS_M_KeyARN);
-    if (!own && key.n == 0) {
+    if (own != (key.n == 0)) {
         call_fail_text(c, AWS_E_InvalidArgumentException,
-                       "KeyType CUSTOMER_MANAGED_CMK needs a KeyARN.");
+                       own ? "A KeyARN needs the KeyType CUSTOMER_MANAGED_CMK."
+                           : "KeyType CUSTOMER_MANAGED_CMK needs a KeyARN.");
         return;
     }
-    set_encryption(c, true, own ? (struct aws_text){NULL, 0} : key);
+    set_encryption(c, true, key);
 }
 
 void firehose_StopDeliveryStreamEncryption(struct call *c)

@@ -78,6 +78,19 @@ bool destination_parse(struct call *c, const struct aws_value *input,
     return true;
 }
 
+static bool has_bucket_key(const struct aws_value *v)
+{
+    const struct aws_value *buckets[] = {
+        v, aws_member(v, AWS_M_S3Configuration), aws_member(v, AWS_M_S3Update),
+        aws_member(v, AWS_M_S3BackupConfiguration), aws_member(v, AWS_M_S3BackupUpdate)};
+    bool found = false;
+    for (size_t i = 0; i < ARRAY_LEN(buckets); i++) {
+        found |= aws_member(aws_member(buckets[i], AWS_M_EncryptionConfiguration),
+                            AWS_M_KMSEncryptionConfig) != NULL;
+    }
+    return found;
+}
+
 bool destination_check_request(struct call *c, const struct aws_value *v)
 {
     const char *repeated = firehose_find_repeated_processor(v);
@@ -93,6 +106,10 @@ bool destination_check_request(struct call *c, const struct aws_value *v)
         call_fail_text(c, AWS_E_InvalidArgumentException,
                        "SecretsManagerConfiguration is not supported. Supply the secret in the "
                        "request; it is stored encrypted.");
+    } else if (has_bucket_key(v)) {
+        call_fail_text(c, AWS_E_InvalidArgumentException,
+                       "KMSEncryptionConfig is not supported. Omit it, and make the key the "
+                       "bucket's default encryption.");
     } else {
         return true;
     }
@@ -143,21 +160,21 @@ static const struct aws_value *merge_update(struct call *c, const struct aws_sha
     return v;
 }
 
-bool destination_apply_update(struct call *c, struct firehose_destination *d)
+const struct aws_value *destination_apply_update(struct call *c, struct firehose_destination *d)
 {
     unsigned n;
     size_t at = 0;
     if (!count_destinations(c, c->input, true, &n, &at)) {
-        return false;
+        return NULL;
     }
     if (n != 1) {
         call_fail_text(c, AWS_E_InvalidArgumentException,
                        "Exactly one destination update is required.");
-        return false;
+        return NULL;
     }
     const struct aws_value *change = aws_member(c->input, kinds[at].update_member);
     if (!destination_check_request(c, change)) {
-        return false;
+        return NULL;
     }
     const struct aws_shape *shape = NULL;
     const struct aws_shape *input = aws_operation(AWS_FIREHOSE_CreateDeliveryStream)->input;
@@ -173,14 +190,14 @@ bool destination_apply_update(struct call *c, struct firehose_destination *d)
     d->v = merge_update(c, shape, same ? d->v : NULL, change);
     d->member = made;
     if (d->v == NULL) {
-        return false;
+        return NULL;
     }
     /* a change to another kind of destination must supply all required members */
     const char *wrong = aws_validate(d->v, &c->arena);
     if (wrong != NULL) {
         call_fail_text(c, AWS_E_InvalidArgumentException, wrong);
     }
-    return wrong == NULL;
+    return wrong == NULL ? change : NULL;
 }
 
 /* ---- stored JSON ---- */

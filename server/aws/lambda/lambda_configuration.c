@@ -56,8 +56,8 @@ static bool has_subnets(const struct aws_value *all)
     return subnets != NULL && subnets->list.n > 0;
 }
 
-/* Names the request's settings for services that Sluice does not have. Released versions accept
- * them, so they cannot be refused. Returns false if the call has been failed. */
+/* Names the request's settings for services that Sluice does not have. Returns false if the call
+ * has been failed. */
 static bool warn_of_ignored_settings(struct call *c)
 {
     const struct aws_value *in = c->input;
@@ -112,7 +112,16 @@ static bool check_supported(struct call *c)
                        "PackageType Image is not supported: use a zip archive.");
         return false;
     }
-    return true;
+    /* Without authentication the cluster is an emulator, which runs templates as they are. */
+    const struct aws_value *vpc = aws_member(c->input, AWS_M_VpcConfig);
+    if (!caller_may_all(&c->caller) &&
+        (has_member(vpc, AWS_M_SubnetIds) || has_member(vpc, AWS_M_SecurityGroupIds))) {
+        call_fail_text(c, AWS_E_InvalidParameterValueException,
+                       "VpcConfig is not supported: a function uses its worker's network. Omit "
+                       "it, and restrict that network with a firewall.");
+        return false;
+    }
+    return !lambda_refuse_key(c, c->input, AWS_M_KMSKeyArn);
 }
 
 /* Copies the request's map of environment variables to f->environment, in the call's arena. Returns

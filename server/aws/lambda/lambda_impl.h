@@ -158,6 +158,8 @@ bool lambda_passthrough_store(struct call *c, const enum aws_member_id *members,
  * Returns NULL if none were stored. */
 const struct aws_value *lambda_passthrough_load(struct call *c, enum aws_op maker,
                                                 ProtobufCBinaryData text);
+/* Fails the call and returns true if this member of `v` names a KMS key. */
+bool lambda_refuse_key(struct call *c, const struct aws_value *v, enum aws_member_id id);
 /* Writes the member `id` of `all` with its name, unless it is absent or an empty string. */
 void lambda_write_member(struct aws_writer *w, const struct aws_value *all, enum aws_member_id id);
 

@@ -47,7 +47,7 @@ static bool check_supported(struct call *c)
             return false;
         }
     }
-    return true;
+    return !lambda_refuse_key(c, c->input, AWS_M_KMSKeyArn);
 }
 
 /* Returns a copy of the name that follows `kind` (such as "stream/") in an ARN, or NULL if the ARN

@@ -25,6 +25,18 @@ bool lambda_passthrough_store(struct call *c, const enum aws_member_id *members,
     return call_finish_writer(c, &w, AWS_E_InvalidParameterValueException, out);
 }
 
+bool lambda_refuse_key(struct call *c, const struct aws_value *v, enum aws_member_id id)
+{
+    bool has_key = aws_member_text(v, id).n > 0;
+    if (has_key) {
+        call_fail(c, AWS_E_InvalidParameterValueException,
+                  "%s is not supported: omit it. Code and settings are encrypted with the "
+                  "cluster's own key.",
+                  aws_member_names[id]);
+    }
+    return has_key;
+}
+
 const struct aws_value *lambda_passthrough_load(struct call *c, enum aws_op maker,
                                                 ProtobufCBinaryData text)
 {

@@ -109,6 +109,9 @@ static bool parse_archive(struct call *c, const struct aws_value *code, struct a
                           uint64_t *unpacked)
 {
     *out = aws_member_text(code, AWS_M_ZipFile);
+    if (lambda_refuse_key(c, code, AWS_M_SourceKMSKeyArn)) {
+        return false;
+    }
     if (aws_member(code, AWS_M_S3Bucket) != NULL || aws_member(code, AWS_M_ImageUri) != NULL) {
         call_fail_text(c, AWS_E_InvalidParameterValueException,
                        "Provide the code as ZipFile. S3Bucket and ImageUri are not supported: "

@@ -14,6 +14,7 @@ run_parts() {
 must "three nodes start" cluster_up "$work/cluster" --nodes 3 --workers 1
 check "IAM and STS" run_parts roles roles policies sessions restrictions command_line
 check "jobs" run_parts roles_jobs delivery function_and_mapping mistakes query session_as_owner
+check "security settings" run_parts roles_fields unknown_roles ignored_fields
 "$sluice" role assume reader -o json >"$work/session.json"
 output=$(
     eval "$("$sluice" role assume reader)"
@@ -31,3 +32,4 @@ must "a backup is made" "$sluice" cluster backup "$work/backup"
 must "a new node starts" cluster_up "$work/second" --nodes 1 --workers 0 --set auth=off
 must "the backup is restored" "$sluice" cluster restore "$work/backup"
 check "the restored roles" run_parts roles restored
+check "servers that a template names" run_parts roles_fields endpoints

@@ -67,6 +67,17 @@ static void s3_sink_close(void *sink)
     free(p);
 }
 
+/* Returns the ExpectedBucketOwner of a channel's bucket, or "". */
+static const char *get_expected_owner(const struct sink_options *o)
+{
+    const Sluice__DeliveryChannel *channel = o->delivery->channel;
+    if (channel == NULL) {
+        return "";
+    }
+    return o->backup && channel->dead_letter_owner[0] != '\0' ? channel->dead_letter_owner
+                                                              : channel->bucket_owner;
+}
+
 static void *s3_sink_open(const struct sink_options *o, char err[ERR_MAX])
 {
     const Sluice__DeliveryObjects *objects = o->delivery->objects;
@@ -90,6 +101,7 @@ static void *s3_sink_open(const struct sink_options *o, char err[ERR_MAX])
         s3_sink_close(p);
         return NULL;
     }
+    s3_expect_owner(p->s3, get_expected_owner(o));
     return p;
 }
 
