@@ -6,5 +6,7 @@
 #define DEV_READY_FLAG "--dev-ready-file="
 /* The body of that failure if the node itself is ready. */
 #define DEV_READY_PENDING "'sluice dev' has not finished creating streams and running --init"
+/* The node's last argument, apart from that for faults: it admits no other local users. */
+#define DEV_OWNER_FLAG "--dev-owner-only"
 
 #endif

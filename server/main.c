@@ -9,6 +9,7 @@
 #include <sys/resource.h>
 
 #include "proto/base.h"
+#include "proto/dev_ready.h"
 #include "proto/error.h"
 #include "proto/gcm_vector.h"
 #include "proto/util/err.h"
@@ -273,6 +274,8 @@ int main(int argc, char **argv)
     }
     bool with_faults = argc > 1 && strcmp(argv[argc - 1], FAULT_BOARD_FLAG) == 0;
     argc -= with_faults;
+    bool owner_only = argc > 1 && strcmp(argv[argc - 1], DEV_OWNER_FLAG) == 0;
+    argc -= owner_only;
     const char *ready_file = ready_file_take_flag(&argc, argv);
     struct salvage_options salvage = {.run = env_uv_run};
     const char *usage = salvage_parse_options(&salvage, &argc, argv);
@@ -311,6 +314,9 @@ int main(int argc, char **argv)
     }
     d.log = (struct log){.env = d.env, .node = (uint32_t)settings.node_id, .json = strcmp(settings.log_format, "json") == 0};
     env_uv_log_wording(word_line, &d);
+    if (owner_only) {
+        env_uv_admit_only_owner(d.env);
+    }
     if (rc != 0) {
         log_say(&d.log, LOG_ERROR, "%s", text);
         rc = start_status(rc);

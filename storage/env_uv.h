@@ -19,6 +19,9 @@ void env_uv_close(struct env *env);
 /* How long a loop polls without blocking while traffic is on (microseconds; 0, the default: not at all). A loop that was
  * idle for 1 ms blocks, so that an idle node takes no processor time. */
 void env_uv_set_spin(struct env *env, unsigned spin_us);
+/* Makes the listeners of this loop, and of the lanes that it starts later, close the connections
+ * that other users make to a loopback address. */
+void env_uv_admit_only_owner(struct env *env);
 /* The process kills itself at the given passage (from 1) of a place, on whatever thread that is, and says so on stderr by `name`. Before any other loop is started. */
 void env_uv_crash_at(struct env *env, enum env_point at, uint64_t passage, const char *name);
 /* Processors that this process may use, by its affinity and the quota of its cgroups; at least 1. */

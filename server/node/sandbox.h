@@ -2,7 +2,7 @@
  *
  *   files     Landlock: it changes only the data folder and the vault file's folder, reads only what the settings name and what libraries need, and starts no program.
  *   calls     seccomp: only the system calls of sandbox_calls.c. Others fail as in a kernel that lacks them: no other programs, no foreign processes or signals to them, no
- *             sockets but TCP and UDP, no memory that can be written and then run.
+ *             sockets but TCP, UDP and those that identify a local peer, no memory that can be written and then run.
  *   rights    no_new_privs: nothing that it could start would get more of them.
  *
  * All of it holds for each thread that is started later, and can't be taken back.

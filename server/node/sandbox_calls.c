@@ -3,6 +3,7 @@
  *
  * Some calls do not exist on each processor; libseccomp leaves those out. */
 #include <errno.h>
+#include <linux/netlink.h>
 #include <sched.h>
 #include <seccomp.h>
 #include <sys/ioctl.h>
@@ -60,6 +61,7 @@ static const struct condition conditions[] = {
     {"socket", {{0, ~0u, AF_INET}, {1, 0xf, SOCK_DGRAM}}},
     {"socket", {{0, ~0u, AF_INET6}, {1, 0xf, SOCK_STREAM}}},
     {"socket", {{0, ~0u, AF_INET6}, {1, 0xf, SOCK_DGRAM}}},
+    {"socket", {{0, ~0u, AF_NETLINK}, {2, ~0u, NETLINK_SOCK_DIAG}}}, /* env_conn_peer_user() */
     {"mmap", {{2, PROT_WRITE, 0}}}, /* libraries are loaded, but what can be written is not run */
     {"mmap", {{2, PROT_EXEC, 0}}},
     {"mprotect", {{2, PROT_EXEC, 0}}},

@@ -188,6 +188,11 @@ int env_uv_run(struct env *env)
     return 0;
 }
 
+void env_uv_admit_only_owner(struct env *env)
+{
+    env_uv_of(env)->owner_only = true;
+}
+
 void env_uv_set_spin(struct env *env, unsigned spin_us)
 {
     env_uv_of(env)->spin_ns = min_u64((uint64_t)spin_us * 1000u, SPIN_NS_MAX);
@@ -337,6 +342,7 @@ static const struct env_ops ops = {
     .conn_unacked = env_uv_conn_unacked,
     .conn_limit_input = env_uv_conn_limit_input,
     .conn_peer = env_uv_conn_peer,
+    .conn_peer_user = env_uv_conn_peer_user,
     .conn_found = env_uv_conn_found,
     .conn_close = env_uv_conn_close,
     .signal_start = signal_start,
@@ -502,6 +508,7 @@ static int lane_start(struct env *parent, const char *name, env_lane_main main, 
     e->env.lane = ++p->n_lanes;
     e->env.watch = p->env.watch;
     e->spin_ns = p->spin_ns;
+    e->owner_only = p->owner_only;
     e->statm = p->statm;
     env_uv_names_inherit(e, p);
     e->lane_main = main;

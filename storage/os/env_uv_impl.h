@@ -89,6 +89,7 @@ struct env_uv {
     } turns;
     bool closing;         /* env_uv_close(): nothing calls back any more */
     bool first;           /* opened by env_uv_open(), not a lane */
+    bool owner_only;      /* see env_uv_admit_only_owner() */
     unsigned n_lanes;     /* lanes started from this loop */
     uint64_t spin_ns;
     uint64_t active_ns;   /* when something last arrived */
@@ -135,7 +136,7 @@ struct env_uv {
 
     int statm;              /* /proc/self/statm, open from the start: a sandboxed process cannot open it any more. The first loop's; lanes use it too */
     void *read_buf;         /* for connections without a buffer of their own; lazily */
-    uint64_t accept_log_ns; /* when running out of descriptors was last logged */
+    uint64_t accept_log_ns; /* when a rejected connection was last logged */
 
     /* A lane's thread. */
     pthread_t thread;
@@ -264,6 +265,7 @@ size_t env_uv_conn_unsent(const struct env_conn *conn);
 size_t env_uv_conn_unacked(const struct env_conn *conn);
 void env_uv_conn_limit_input(struct env_conn *conn, int bytes);
 void env_uv_conn_peer(const struct env_conn *conn, char *buf, size_t n);
+int64_t env_uv_conn_peer_user(const struct env_conn *conn);
 void env_uv_conn_close(struct env_conn *conn);
 uint64_t env_uv_conn_found(const struct env_conn *conn);
 /* For the handle of a connection, by env_uv_close(): frees what it belongs to. */

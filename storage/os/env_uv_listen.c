@@ -11,6 +11,7 @@
  * therefore accepts few connections per turn, and skips those whose caller has given up.
  */
 #include "storage/os/env_uv_impl.h"
+#include "storage/os/local_user.h"
 
 #include <arpa/inet.h>
 #include <errno.h>
@@ -84,17 +85,21 @@ static void rest(struct listener *ls)
     env_timer_start_ms(&ls->rest, REST_MS);
 }
 
+static void log_rejection(struct listener *ls, const char *reason)
+{
+    if (ls->e->accept_log_ns == 0 || ls->e->env.now_ns - ls->e->accept_log_ns > LOG_EVERY_NS) {
+        ls->e->accept_log_ns = ls->e->env.now_ns;
+        char line[256];
+        snprintf(line, sizeof line, "port %u: %s", ls->l->port, reason);
+        env_warn(&ls->e->env, line);
+    }
+}
+
 /* Out of descriptors: turns one connection away. */
 static void turn_away(struct door *door)
 {
     struct listener *ls = door->of;
-    if (ls->e->accept_log_ns == 0 || ls->e->env.now_ns - ls->e->accept_log_ns > LOG_EVERY_NS) {
-        ls->e->accept_log_ns = ls->e->env.now_ns;
-        char line[128];
-        snprintf(line, sizeof line, "port %u: out of file descriptors, rejecting connections",
-                 ls->l->port);
-        env_warn(&ls->e->env, line);
-    }
+    log_rejection(ls, "out of file descriptors, rejecting connections");
     if (ls->reserve >= 0) {
         close(ls->reserve);
         ls->reserve = -1;
@@ -147,6 +152,13 @@ static void accept_some(struct door *door)
             }
         }
         if (is_abandoned_handshake(fd)) {
+            close(fd);
+            continue;
+        }
+        if (ls->e->owner_only && local_user_is_foreign(fd)) {
+            log_rejection(ls, "rejecting a connection of another user, who could run code with "
+                              "your permissions. To admit all users, turn off the functions and "
+                              "SQL that have no sandbox, or turn on authentication");
             close(fd);
             continue;
         }

@@ -10,6 +10,7 @@
  * Closing: the caller's struct env_conn stays until `closed`, which comes after the handle is closed and every write has called back.
  */
 #include "storage/os/env_uv_impl.h"
+#include "storage/os/local_user.h"
 
 #include <errno.h>
 #include <linux/sockios.h>
@@ -365,6 +366,15 @@ void env_uv_conn_peer(const struct env_conn *conn, char *buf, size_t n)
         return;
     }
     snprintf(buf, n, addr.ss_family == AF_INET6 ? "[%s]:%s" : "%s:%s", host, port);
+}
+
+int64_t env_uv_conn_peer_user(const struct env_conn *conn)
+{
+    const struct conn *c = conn->impl;
+    uv_os_fd_t fd;
+    bool is_open = c != NULL && c->connected && !c->closing &&
+                   uv_fileno((const uv_handle_t *)&c->tcp, &fd) == 0;
+    return is_open ? local_user_of_socket(fd) : -ENOENT;
 }
 
 /* ---- closing --------------------------------------------------------------------------------------------------------- */

@@ -515,6 +515,12 @@ static size_t layer_unacked(const struct env_conn *c)
     return t == NULL ? 0 : env_conn_unacked(&t->inner);
 }
 
+static int64_t layer_peer_user(const struct env_conn *c)
+{
+    const struct tls_conn *t = conn_of(c);
+    return t == NULL ? -ENOENT : env_conn_peer_user(&t->inner);
+}
+
 static void layer_limit_input(struct env_conn *c, int bytes)
 {
     struct tls_conn *t = conn_of(c);
@@ -557,7 +563,7 @@ static void layer_close(struct env_conn *c)
 static const struct env_layer layer = {
     .accept = layer_accept, .connect = layer_connect, .write = layer_write, .read = layer_read, .unsent = layer_unsent,
     .peer = layer_peer, .found = layer_found, .close = layer_close, .unacked = layer_unacked,
-    .limit_input = layer_limit_input,
+    .limit_input = layer_limit_input, .peer_user = layer_peer_user,
 };
 
 static struct tls_conn *put_under(struct env_conn *c, struct tls_context *context)

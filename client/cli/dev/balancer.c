@@ -8,6 +8,7 @@
 #include <unistd.h>
 
 #include "client/cli/dev/faults.h"
+#include "storage/os/local_user.h"
 
 enum { RELAY_BUFFER_SIZE = 32 << 10, ACCEPT_RETRY_US = 10000 };
 
@@ -93,6 +94,11 @@ static int balancer_main(void *arg)
         }
         if (client < 0) {
             usleep(ACCEPT_RETRY_US);
+            continue;
+        }
+        /* The node would see this process in place of the client. */
+        if (dev_admits_only_owner(b->cluster) && local_user_is_foreign(client)) {
+            close(client);
             continue;
         }
         struct dev_relay *r = xmalloc(sizeof *r);

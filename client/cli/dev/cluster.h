@@ -74,6 +74,8 @@ bool dev_setup_finish(struct dev_cluster *d);
 /* report.c: prints the addresses, and stores them in the directory. Prints an error and returns
  * false on failure. */
 bool dev_report(const struct dev_cluster *d);
+/* Returns true if other local users are kept out, because they could run code as this user. */
+bool dev_admits_only_owner(const struct dev_cluster *d);
 void dev_addresses_find(const struct dev_cluster *d, struct dev_addresses *a);
 
 #endif

@@ -308,15 +308,16 @@ const struct cli_command cli_dev_command = {
       "port of the console, metrics and health checks, or 0 for a free one (default: 4571)"},
      {"bind", "ADDRESS",
       "IP address to listen on (default: localhost, which is 127.0.0.1 and ::1); anyone who can "
-      "reach it has full access"},
+      "reach it has full access, but a loopback address admits only you and root while code runs "
+      "without a sandbox"},
      {"advertise", "HOST",
       "host that clients are given (default: the bind address, or 127.0.0.1 for 0.0.0.0)"},
      {"functions", "protected|unprotected|off",
       "run functions in a sandbox, without one, or not at all (default: protected for root, "
       "unprotected for other users, off unless the bind address is a loopback address)"},
      {"function-endpoints", "always|role",
-      "point the AWS SDKs of functions at this cluster always (default), or as in production only "
-      "if they use an existing role; a function's own endpoint variables take precedence"},
+      "point the AWS SDKs of functions at this cluster always (default), or only if they use an "
+      "existing role; a function's own endpoint variables take precedence"},
      {"queries", "protected|unprotected|off",
       "run SQL in a sandbox, without one, or not at all (default: protected if the kernel supports "
       "it; otherwise unprotected on a loopback address, and off on any other)"},

@@ -131,6 +131,9 @@ static void flags_fill(struct node_flags *f, struct dev_cluster *d, unsigned ind
         flag_add(f, "--allowed-origins=%s,%s", dev_url(d, o->advertised, DEV_PORT_CONSOLE, console),
                  dev_options_setting(o, "allowed-origins", ""));
     }
+    if (dev_admits_only_owner(d)) {
+        flag_add(f, DEV_OWNER_FLAG);
+    }
     if (d->faults != NULL) {
         flag_add(f, FAULT_BOARD_FLAG);
     }

@@ -106,6 +106,12 @@ static const char *unsandboxed_jobs(const struct dev_cluster *d)
                             : NULL;
 }
 
+bool dev_admits_only_owner(const struct dev_cluster *d)
+{
+    return d->options.bind.loopback && !dev_options_auth(&d->options) &&
+           unsandboxed_jobs(d) != NULL;
+}
+
 static void text_print(const struct dev_cluster *d, const struct dev_addresses *a)
 {
     const char *no_kafka = d->options.ports[DEV_PORT_KAFKA].off
@@ -126,6 +132,8 @@ static void text_print(const struct dev_cluster *d, const struct dev_addresses *
     }
     if (d->credentials[0] != '\0') {
         printf("Authentication is on. The first user's access key is in %s.\n", d->credentials);
+    } else if (dev_admits_only_owner(d)) {
+        puts("Authentication is off: only your user and root can connect.");
     } else if (d->options.bind.loopback) {
         puts("Authentication is off: any user of this machine can connect.");
     }

@@ -73,7 +73,8 @@ static void add_default_variables(struct process_environment *e, const struct fu
                                 o->layers != NULL ? o->layers : "/nonexistent");
     }
     process_environment_add(e, "PATH", "%s", path);
-    process_environment_add(e, "HOME", "/tmp");
+    /* Runtimes load code from HOME, and without a sandbox any user can write to /tmp. */
+    process_environment_add(e, "HOME", "%s", o->open ? "/nonexistent" : "/tmp");
     process_environment_add(e, "LANG", "C.UTF-8");
     process_environment_add(e, "TZ", ":UTC");
     process_environment_add(e, "AWS_REGION", "%s", f->region);

@@ -14,8 +14,10 @@
 
 #include "client/worker/job.h"
 #include "client/worker/job_credentials.h"
+#include "client/worker/worker.h"
 #include "proto/base.h"
 #include "proto/util/backoff.h"
+#include "storage/os/local_user.h"
 #include "storage/tls/env_tls_conn.h"
 
 enum {
@@ -364,6 +366,14 @@ static void on_tunnel_timer(struct env_timer *timer)
     env_timer_start_ms(&t->timer, t->probe_ms);
 }
 
+/* The node sees the worker in place of the client, so other users must not pass. */
+static bool is_from_function(const struct endpoint_relay *r, const struct env_conn *c)
+{
+    int64_t user = env_conn_peer_user(c);
+    return local_user_is_owner(user) ||
+           (!r->job->worker->settings->function.open && local_user_is_sandboxed(user));
+}
+
 static void on_function_connection(struct env_listener *l)
 {
     struct endpoint_relay *r = container_of(l, struct endpoint_relay, listener);
@@ -373,6 +383,8 @@ static void on_function_connection(struct env_listener *l)
     t->function_open = env_accept(l, &t->function) == 0;
     if (!t->function_open) {
         tunnel_free(t);
+    } else if (!is_from_function(r, &t->function)) {
+        tunnel_close(t);
     } else if (r->n_tunnels > FUNCTION_TUNNELS_MAX || !admitted) {
         worker_tunnels.refusals++;
         log_failure(r, "any node", "too many connections are open; reuse the SDK's clients");

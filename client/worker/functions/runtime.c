@@ -4,15 +4,16 @@
 #include "client/worker/functions/runtime.h"
 
 #include <arpa/inet.h>
+#include <errno.h>
 #include <microhttpd.h>
 #include <stdio.h>
 #include <stdlib.h>
 
 #include "client/worker/functions/functions.h"
-#include "client/worker/functions/peer.h"
 #include "client/worker/request_origin.h"
 #include "proto/base.h"
 #include "proto/util/strbuf.h"
+#include "storage/os/local_user.h"
 
 enum {
     RESPONSE_MAX = FUNCTION_PAYLOAD_MAX + 100, /* Lambda's limit on the size of a response */
@@ -217,9 +218,11 @@ static void on_request_completed(void *user, struct MHD_Connection *c, void **st
 static enum MHD_Result accept_peer(void *user, const struct sockaddr *from, socklen_t len)
 {
     struct runtime *r = user;
-    const struct sockaddr_in *ipv4 = (const struct sockaddr_in *)(const void *)from;
-    return len >= sizeof *ipv4 && (r->user == 0 || peer_has_uid(ipv4, r->port, r->user)) ? MHD_YES
-                                                                                         : MHD_NO;
+    const struct sockaddr_in own = {
+        .sin_family = AF_INET, .sin_port = htons(r->port), .sin_addr = {htonl(INADDR_LOOPBACK)}};
+    int64_t peer =
+        len >= sizeof own ? local_user_find(from, (const struct sockaddr *)&own) : -ENOENT;
+    return (r->user != 0 ? peer == r->user : local_user_is_owner(peer)) ? MHD_YES : MHD_NO;
 }
 
 /* ---- public functions ---- */

@@ -82,13 +82,16 @@ must "a delivery" exits 0 client delivery create save --from doubled --to files:
 cat >"$shared/code/bootstrap" <<'END'
 #!/usr/bin/python3
 import os
+import time
 import urllib.request
 
 url = f"http://{os.environ['AWS_LAMBDA_RUNTIME_API']}/2018-06-01/runtime/invocation"
 while True:
     event = urllib.request.urlopen(f"{url}/next")
     request_id = event.headers["Lambda-Runtime-Aws-Request-Id"]
-    urllib.request.urlopen(f"{url}/{request_id}/response", event.read().upper())
+    body = event.read()
+    time.sleep(0.5 if b"wait" in body else 0)
+    urllib.request.urlopen(f"{url}/{request_id}/response", body.upper())
 END
 chmod +x "$shared/code/bootstrap"
 must "a function" exits 0 client function create upper --runtime provided.al2023 --handler none \
@@ -96,13 +99,38 @@ must "a function" exits 0 client function create upper --runtime provided.al2023
 check "the function runs" until_ok 10 exits 0 client function invoke upper --event '"quiet"'
 check "and returns its result" says '"QUIET"'
 check "the query's result reaches a file" until_ok 10 has_file_with "$dir/files" '{"n":42}'
+if [ "$(id -u)" -eq 0 ]; then
+    # responds USER PORT: the port sends that user something, or waits for more of a request.
+    responds() {
+        setpriv --reuid "$1" --regid "$1" --clear-groups /usr/bin/python3 -c '
+import socket, sys
+peer = socket.create_connection(("127.0.0.1", int(sys.argv[1])), 2)
+try:
+    sys.exit(not peer.recv(1))
+except TimeoutError:
+    pass' "$2"
+    }
+    # These include the worker's ports for the function's events and for its AWS requests.
+    open_ports=$(ss -Hltnp | grep -E "pid=(${children[0]}|${children[1]})," |
+        awk '$4 ~ /^127/ { sub(/.*:/, "", $4); print $4 }' | sort -u)
+    check "node and worker listen" [ "$(wc -w <<<"$open_ports")" -ge 5 ]
+    check "the owner is admitted" responds "$(id -u nobody)" "$ports_base"
+    for port in $open_ports; do
+        # The worker accepts connections for events only during a call.
+        "$sluice" --endpoint "$endpoint" function invoke upper --event '"wait"' >/dev/null &
+        check "port $port closes the connection of another user" exits 1 responds 60002 "$port"
+        wait $!
+    done
+    check "the log explains it" grep -q 'connection of another user' "$dir/logs/node.log"
+fi
 check "SIGINT stops it" dev_stop INT
 check "silently" [ ! -s "$work/dev.err" ]
 
 # ---- restarts and crashes ----
 
 choose_ports
-must "it starts again, on other ports" dev_start "${command[@]}"
+must "it starts again, on other ports" dev_start "${command[@]}" --functions off --queries off
+[ "$(id -u)" -ne 0 ] || check "without such code it admits all users" responds 60002 "$ports_base"
 check "the record is still there" [ "$(client get numbers)" = '{"n":21}' ]
 check "the previous log is kept" grep -q 'is ready' "$dir/logs/node.log.1"
 kill -KILL "$dev"
