@@ -19,7 +19,8 @@ enum function_credentials function_get_credentials(const Sluice__Function *f);
 bool function_has_general_endpoint(const Sluice__Function *f);
 
 /* Returns a warning if the function appears to be meant for this cluster, but gets no endpoints
- * from a worker with the default settings. Otherwise returns NULL. `f` is a version of the job. */
+ * from a worker with function-endpoints = role. Otherwise returns NULL. `f` is a version of the
+ * job. */
 const char *function_check_endpoints(const Sluice__JobInfo *job, const Sluice__Function *f);
 
 #endif

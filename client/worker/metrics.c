@@ -18,6 +18,7 @@
 #include "client/worker/schemas/schema_cache.h"
 #include "proto/base.h"
 #include "proto/util/err.h"
+#include "storage/os/local_user.h"
 
 enum { JOBS_SHOWN = 200 };
 
@@ -313,6 +314,11 @@ static enum MHD_Result handle_request(void *user, struct MHD_Connection *c, cons
     (void)data;
     (void)state;
     *data_len = 0;
+    const union MHD_ConnectionInfo *socket =
+        MHD_get_connection_info(c, MHD_CONNECTION_INFO_CONNECTION_FD);
+    if (socket == NULL || local_user_is_sandboxed(local_user_of_socket(socket->connect_fd))) {
+        return MHD_NO; /* the metrics name the jobs of all accounts */
+    }
     const struct metrics *m = user;
     const struct origin_request request = request_origin_read(c, method);
     char missing[ORIGIN_SIZE];

@@ -212,8 +212,10 @@ static int parse_function_settings(struct worker_settings *s, char err[ERR_MAX])
                                     .files_kib = files >> 10,
                                     .idle_ms = FUNCTION_IDLE_MS};
     s->endpoints_always = strcmp(s->function_endpoints, "always") == 0;
-    if (!s->endpoints_always && strcmp(s->function_endpoints, "role") != 0) {
-        return err_code(-1, err, "function-endpoints: '%.60s' is neither role nor always",
+    s->endpoints_need_role = strcmp(s->function_endpoints, "role") == 0;
+    if (!s->endpoints_always && !s->endpoints_need_role &&
+        strcmp(s->function_endpoints, "all") != 0) {
+        return err_code(-1, err, "function-endpoints: '%.60s' is not one of all, always or role",
                         s->function_endpoints);
     }
     if (!o->off && !o->open && strcmp(s->functions, "protected") != 0) {

@@ -48,9 +48,10 @@
       "How functions run. protected: each process is sandboxed with its own user, /tmp and " \
       "limits. unprotected: as the worker's user, for development. off: disabled on this " \
       "worker.") \
-    X(function_endpoints, "function-endpoints", "role", \
-      "Which functions get this cluster's AWS endpoints. role: those that use an existing role. " \
-      "always: all, with a test key if they have no credentials, for development.") \
+    X(function_endpoints, "function-endpoints", "all", \
+      "Which functions get this cluster's AWS endpoints. all: all, with a test key if they have " \
+      "no credentials. always: also for services that the cluster lacks if they use a role, for " \
+      "development. role: only those that use a role; the SDKs of the others call AWS.") \
     X(function_memory, "function-memory", "", \
       "Memory limit for all function processes together. Each counts with the maximum that it " \
       "may use, including its /tmp. Empty: half of the machine's or container's memory.") \
@@ -85,7 +86,7 @@ struct worker_settings {
 #undef X
     size_t memory_bytes;
     unsigned statements_max;
-    bool endpoints_always;
+    bool endpoints_always, endpoints_need_role;
     struct functions_options function;
     struct queries_options query;
     struct sql_process_settings sql;

@@ -108,7 +108,7 @@ endpoints, as the cluster's deliveries say, and runs users' functions.
 This package has the worker, which can run on any machine that reaches the
 cluster.")
 set(CPACK_DEBIAN_SLUICE-WORKER_PACKAGE_SECTION net)
-set(CPACK_DEBIAN_SLUICE-WORKER_PACKAGE_DEPENDS "adduser, bubblewrap")
+set(CPACK_DEBIAN_SLUICE-WORKER_PACKAGE_DEPENDS "adduser, bubblewrap, nftables")
 # The worker uses commands of sluice-query that older versions lack.
 set(CPACK_DEBIAN_SLUICE-WORKER_PACKAGE_BREAKS "sluice-query (<< ${version})")
 set(CPACK_DEBIAN_SLUICE-WORKER_PACKAGE_RECOMMENDS "ca-certificates, tzdata")

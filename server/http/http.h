@@ -201,6 +201,8 @@ void http_answer_text(struct http_request *r, int status, const char *content_ty
 void http_stream_begin(struct http_request *r, const struct http_answer_head *head);
 /* Takes the bytes (0, also of length 0: nothing is sent), or refuses them because stream_max_bytes would be exceeded (-ENOBUFS; they stay the caller's). */
 int http_stream_write(struct http_request *r, const struct http_bytes *bytes);
+/* Returns the local user who has sent the request, as env_conn_peer_user() does. */
+int64_t http_peer_user(const struct http_request *r);
 /* Bytes written and not yet taken by the peer's side of the system. */
 size_t http_stream_queued(const struct http_request *r);
 void http_stream_end(struct http_request *r);

@@ -378,6 +378,12 @@ int http_stream_write(struct http_request *pub, const struct http_bytes *bytes)
     return 0;
 }
 
+int64_t http_peer_user(const struct http_request *pub)
+{
+    const struct conn *c = container_of(pub, const struct request, pub)->conn;
+    return c != NULL ? env_conn_peer_user(&c->io) : -ENOENT;
+}
+
 size_t http_stream_queued(const struct http_request *pub) { return container_of(pub, const struct request, pub)->queued; }
 
 void http_stream_end(struct http_request *pub)

@@ -13,6 +13,7 @@
 #include "proto/util/err.h"
 #include "server/console/console.h"
 #include "server/http/http.h"
+#include "storage/os/local_user.h"
 
 enum { ADMIN_LOGIN_MAX = 10 << 10, BODY_MAX = 2 << 20 /* a record that is put */ };
 
@@ -118,7 +119,10 @@ static bool may_read(struct admin *a, const struct http_request *r)
 {
     static const char scheme[] = "Basic ";
     const struct http_view *h = http_header(r, "authorization");
-    struct admin_login login = {.foreign_page = !origin_guard_trusts(&a->o.origins, r)};
+    int64_t user = http_peer_user(r);
+    struct admin_login login = {
+        .foreign_page = !origin_guard_trusts(&a->o.origins, r),
+        .sandboxed = user >= 0 ? local_user_is_sandboxed(user) : user != -ENOSYS};
     uint8_t text[ADMIN_LOGIN_MAX];
     size_t n = 0, bad_at, scheme_n = strlen(scheme);
     bool read = h != NULL && h->n > scheme_n && h->n - scheme_n <= sizeof text && strncasecmp(h->p, scheme, scheme_n) == 0 &&

@@ -23,6 +23,7 @@ struct admin_login {
     const char *access_key, *secret;
     size_t access_key_n, secret_n;
     bool foreign_page; /* a browser sent the request for a page that the node does not trust */
+    bool sandboxed;    /* a function may have sent it, or else a program on another machine */
 };
 struct admin_options {
     struct env *env;

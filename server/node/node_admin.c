@@ -29,7 +29,8 @@ static bool may_read_metrics(void *arg, const struct admin_login *login, const c
 {
     struct node *n = arg;
     bool local = strncmp(peer, "127.", 4) == 0 || strncmp(peer, "[::1]", 5) == 0;
-    if (!settings_auth(&n->shared.settings) || (local && !login->foreign_page)) {
+    if (!settings_auth(&n->shared.settings) ||
+        (local && !login->foreign_page && !login->sandboxed)) {
         return true; /* metrics collectors usually run on the node's own machine */
     }
     const struct access *access = n->shared.lanes[0]->access;

@@ -22,7 +22,7 @@ from harness import matches, run, soon
 SLUICE = Path(os.environ["COMPAT_SLUICE"])
 CLUSTER = Path(__file__).resolve().parents[2] / "deploy/cluster"
 ENDPOINT = os.environ["KINESIS_ENDPOINT"]
-ABSENT_ROLE = "arn:aws:iam::000000000000:role/absent"
+NO_ROLE = "arn:aws:iam::000000000000:role/none"
 kinesis, functions, iam = (
     boto3.client(service, endpoint_url=ENDPOINT, config=Config(read_timeout=120))
     for service in ("kinesis", "lambda", "iam")
@@ -166,12 +166,13 @@ def credentials() -> None:
     check("other services are not affected", not aws_variables("writer") & others)
     key = {"AWS_ACCESS_KEY_ID": "own", "AWS_SECRET_ACCESS_KEY": "own"}
     create_function("own-key", variables=key)
-    equal("nothing is added to a function's own key", aws_variables("own-key"), set(key))
+    endpoints = {n for n in aws_variables("writer") if "ENDPOINT" in n} | {"AWS_ENDPOINT_URL"}
+    equal("a function's own key goes to the cluster", aws_variables("own-key"), {*key, *endpoints})
     create_function("own-url", variables={"AWS_ENDPOINT_URL": ENDPOINT})
     expected = {*key, "AWS_SESSION_TOKEN", "AWS_ENDPOINT_URL"}
     equal("its own endpoint is not overridden", aws_variables("own-url"), expected)
-    create_function("unbound", Role=ABSENT_ROLE)
-    equal("a role that does not exist adds nothing", aws_variables("unbound"), set())
+    create_function("unbound", Role=NO_ROLE)
+    equal("without a role, no SDK calls AWS", aws_variables("unbound"), {*key, *endpoints})
 
 
 def mappings() -> None:

@@ -8,7 +8,6 @@
 #include "client/cli/jobs/query_edits.h"
 #include "client/cli/streams/stream_formats.h"
 #include "client/cli/undo.h"
-#include "proto/function_identity.h"
 #include "proto/job.h"
 
 #define TEXT(s) ((char *)(uintptr_t)(s))
@@ -175,7 +174,7 @@ static void await_deletion(struct cli *c, const Sluice__JobInfo *job)
             job->name, job_noun(job->kind));
 }
 
-/* The cluster accepts an ARN that names no role, so a misspelled one would go unnoticed. */
+/* Without authentication, the cluster accepts an ARN that names no role. */
 static void warn_if_role_unbound(struct cli *c, const Sluice__JobInfo *stored)
 {
     const char *role = cli_has(c, "role") ? cli_value(c, "role") : NULL;
@@ -184,17 +183,6 @@ static void warn_if_role_unbound(struct cli *c, const Sluice__JobInfo *stored)
         cli_error("warning: this account has no role %s, so the %s runs without a role; see "
                   "'sluice role list'",
                   role, job_noun(stored->kind));
-    }
-}
-
-/* The nodes do not report the workers' settings, so the warning names its exception. */
-static void warn_if_function_calls_aws(const Sluice__JobInfo *stored)
-{
-    const char *warning = stored != NULL && stored->function != NULL
-                              ? function_check_endpoints(stored, stored->function)
-                              : NULL;
-    if (warning != NULL) {
-        cli_error("warning: %s. By default, this does not apply to 'sluice dev'", warning);
     }
 }
 
@@ -221,7 +209,6 @@ int cli_job_change_with_json(struct cli *c, Sluice__JobChange *m, Sluice__JobInf
     } else if (m->change == SLUICE__JOB_CHANGE__CHANGE__CREATE ||
                m->change == SLUICE__JOB_CHANGE__CHANGE__UPDATE) {
         warn_if_role_unbound(c, reply->job);
-        warn_if_function_calls_aws(reply->job);
     }
     if (done != NULL && c->json) {
         json_t *out = json_pack("{s:s, s:I}", done, job->name, "version",

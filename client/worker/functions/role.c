@@ -85,7 +85,7 @@ bool function_role_export(const struct function *f, struct process_environment *
         *expires_ms = access->credentials->expires_ms;
         ok = export_credentials(f, e, access->credentials, err) &&
              export_endpoints(f, e, always, err);
-    } else if (always) {
+    } else if (!f->job->worker->settings->endpoints_need_role) {
         ok = export_without_role(f, e, err);
     }
     job_credentials_free(access);
@@ -95,7 +95,7 @@ bool function_role_export(const struct function *f, struct process_environment *
 void function_role_warn(const struct function *f, struct process_log *log)
 {
     const char *warning = function_check_endpoints(f->definition, f->settings);
-    if (warning != NULL && !f->job->worker->settings->endpoints_always) {
+    if (warning != NULL && f->job->worker->settings->endpoints_need_role) {
         job_log(f->job, "warning: %s", warning);
         process_log_add_warning(log, warning);
     }

@@ -8,7 +8,7 @@
 #include "client/worker/functions/environment.h"
 
 /* Adds the variables. A function that has no role or brings credentials of its own gets endpoints
- * only with function-endpoints = always. Sets `expires_ms` to the credentials' expiry, or 0.
+ * unless function-endpoints = role. Sets `expires_ms` to the credentials' expiry, or 0.
  * Returns false with a message in `err` if the process must not start. */
 bool function_role_export(const struct function *f, struct process_environment *e,
                           uint64_t *expires_ms, char err[ERR_MAX]);

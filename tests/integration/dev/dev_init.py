@@ -328,12 +328,12 @@ def run_functions(report):
     """Creates and invokes all functions. Returns their results."""
     Path(create_files("code", {"bootstrap": BOOTSTRAP}), "bootstrap").chmod(0o755)
     sluice(report, "role", "create", "existing", "--for", "function")
-    for name, (role, variables, is_mistake) in FUNCTIONS.items():
+    for name, (role, variables, _) in FUNCTIONS.items():
         Path("variables").write_text("AWS_EC2_METADATA_DISABLED=true\n" + variables)
         options = ["--runtime=provided.al2023", "--handler=x", "--folder=code", "--timeout=50s"]
         options += ["--env-file=variables", *([] if role is None else ["--role", role])]
         err = sluice(report, "function", "create", name, *options).stderr
-        equal(f"warnings of the CLI for {name}", err.count(WARNING), int(is_mistake))
+        equal(f"warnings of the CLI for {name}", err.count(WARNING), 0)
     return {name: invoke(report, name) for name in FUNCTIONS}
 
 
@@ -378,7 +378,6 @@ def test_function_warnings():
             until(20, lambda: WARNING in sluice(report, "function", "logs", "test-key").stdout),
         )
         update = ["function", "update", "placeholder"]
-        check("an update warns", WARNING in sluice(report, *update, "--memory=256MiB").stderr)
         sluice(report, "role", "create", "lambda-role", "--for", "function")
         err = sluice(report, *update, "--role", ABSENT_ROLE).stderr
         check("the advice ends the warning", "warning" not in err, err)

@@ -13,6 +13,7 @@
  *   policy.c   the configuration, and which requests it allows
  *   path.c     opens paths through directories that the worker can write
  *   view.c     which files a function sees
+ *   firewall.c which addresses a function cannot reach
  *   inside.c   drops all privileges and runs a function; this part runs inside bubblewrap
  *   sql.c      drops all privileges and runs sluice-query
  *   usage.c    measures the memory of a process and its children, and kills them
@@ -90,6 +91,11 @@ bool policy_pin_mounts(const struct launch_policy *p, const struct launch_reques
  * the directories above it, and fails with -ELOOP otherwise. Sets `root_only` if the same holds for
  * the whole path. Returns the descriptor, or a negative errno. */
 int path_open_checked(const char *path, bool *root_only);
+
+/* ---- firewall.c ---- */
+
+/* Installs the rules for all functions. Returns false and fills `err` on failure. */
+bool firewall_apply(char err[LAUNCH_ERR_MAX]);
 
 /* ---- the child ---- */
 

@@ -16,17 +16,14 @@
 #include "client/common/clock.h"
 #include "client/worker/functions/launcher/launcher_impl.h"
 #include "proto/base.h"
+#include "storage/os/local_user.h"
 
 enum {
     MEMORY_CHECK_MS = 100,
     MEMORY_STEP_KIB = 1024,
     USAGE_REPORT_MS = 5000,
     REQUEST_TIMEOUT_S = 10,
-    REPLY_TIMEOUT_S = 5,
-    /* Reserved user ids, above those of systemd's containers: one range for functions and the next
-     * for SQL, so that a firewall can distinguish them. Each process has its own user. */
-    USER_FIRST = 1900000000,
-    USERS = 4096
+    REPLY_TIMEOUT_S = 5
 };
 #define USERS_FILE "/run/sluice-function.users"
 
@@ -91,12 +88,13 @@ static void launch_accept(struct launch *l, const struct launch_policy *policy)
 static uid_t claim_user(bool sql)
 {
     int fd = open(USERS_FILE, O_RDWR | O_CREAT | O_CLOEXEC | O_NOFOLLOW, 0600);
-    unsigned first = (unsigned)getpid() % USERS;
-    for (unsigned i = 0; fd >= 0 && i < USERS; i++) {
-        struct flock byte = {
-            .l_type = F_WRLCK, .l_start = (sql ? USERS : 0) + (first + i) % USERS, .l_len = 1};
+    unsigned first = (unsigned)getpid() % SANDBOX_USERS;
+    for (unsigned i = 0; fd >= 0 && i < SANDBOX_USERS; i++) {
+        struct flock byte = {.l_type = F_WRLCK,
+                             .l_start = (sql ? SANDBOX_USERS : 0) + (first + i) % SANDBOX_USERS,
+                             .l_len = 1};
         if (fcntl(fd, F_OFD_SETLK, &byte) == 0) {
-            return USER_FIRST + (uid_t)byte.l_start;
+            return SANDBOX_USER_FIRST + (uid_t)byte.l_start;
         }
     }
     refuse_request(fd < 0 ? USERS_FILE " cannot be written" : "the launcher has no free user id");
@@ -258,6 +256,9 @@ int main(int argc, char **argv)
     launch_accept(&l, &policy);
     if (!r->open && geteuid() != 0) {
         refuse_request("the launcher must be root to run a process as another user");
+    }
+    if (!r->open && r->sql == NULL && !firewall_apply(err)) {
+        refuse_request(err);
     }
     l.user = r->open ? 0 : claim_user(r->sql != NULL);
     l.grouped = policy.group && cgroup_create(launch_memory_kib(r) + launch_files_kib(r));
