@@ -241,6 +241,9 @@ def errors() -> None:
         FunctionName="echo:1",
         Qualifier="2",
     )
+    key, invalid = f"arn:aws:kms:us-east-1:{account}:key/k", "InvalidParameterValueException"
+    code = {"ZipFile": archive(), "SourceKMSKeyArn": key}
+    refused("a key of the code", invalid, make, "SourceKMSKeyArn", 400, name="x", Code=code)
     refused(
         "a wrong role",
         "ValidationException",
@@ -375,6 +378,15 @@ def mappings() -> None:
         "TumblingWindowInSeconds": 0,
     }
     equal("what was said is told again", {k: told.get(k) for k in wanted}, wanted)
+    refused(
+        "a key of the filters",
+        "InvalidParameterValueException",
+        f().update_event_source_mapping,
+        "KMSKeyArn",
+        400,
+        UUID=uuid,
+        KMSKeyArn=f"arn:aws:kms:us-east-1:{account}:key/k",
+    )
     refused(
         "the pair again",
         "ResourceConflictException",
