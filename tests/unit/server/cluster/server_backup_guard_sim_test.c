@@ -17,6 +17,8 @@ static void tune_real_time(struct settings *s, unsigned node)
     s->test_features = feature_level;
 }
 
+static bool force; /* of the following requests */
+
 /* Returns just after the first round, so that the next scheduled one is a minute away. */
 static void open_with_backup(struct world *w)
 {
@@ -55,8 +57,6 @@ static bool status_has(struct world *w, const char *text)
     const struct got *g = ask(w, any_node(w), FRAME_CLUSTER_STATUS, &m);
     return g != NULL && memmem(g->message, g->len, text, strlen(text)) != NULL;
 }
-
-static bool force; /* of the following requests */
 
 static uint64_t send_deletion(struct client *c)
 {
