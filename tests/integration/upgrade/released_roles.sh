@@ -28,7 +28,9 @@ while True:
 END
 started_pids+=($!)
 connect() { # PROGRAM CHANGE NAME ADDRESS
-    SLUICE_SECRET=secret-of-$3 "$1" connection "$2" "$3" --kind postgres --user u --address "$4"
+    local kind=()
+    [ "$2" = update ] || kind=(--kind postgres)
+    SLUICE_SECRET=secret-of-$3 "$1" connection "$2" "$3" "${kind[@]}" --user u --address "$4"
 }
 reveals() { # NAME: a test of the connection sends its password
     local before
