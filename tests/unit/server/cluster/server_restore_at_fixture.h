@@ -77,6 +77,7 @@ static inline void split_shard(struct world *w)
     m.name = TEXT("s");
     m.kind = SLUICE__STREAM_RESHARD__KIND__SPLIT;
     m.shard = current_stream(w)->open[0]->shard;
+    m.force = true; /* the stream may be compacted */
     ask_leader(w, FRAME_STREAM_RESHARD, &m);
     run_ms(w, 3000);
 }
