@@ -102,6 +102,16 @@ OPERATIONS = [
         losses=[unsaved()],
     ),
     Operation(
+        "split a shard",
+        "sluice shard split, native stream_reshard.SPLIT",
+        STREAM,
+        "-o json stream describe NAME",
+        pattern='"open_shards": ?2',
+        command="shard split NAME 0",
+        api=("stream_reshard", {"name": "NAME", "kind": "SPLIT", "shard": 0}),
+        losses=[Loss("deletions", ["stream update NAME --cleanup compact"], "--force")],
+    ),
+    Operation(
         "shorten a retention",
         "sluice stream update",
         STREAM,
