@@ -227,9 +227,8 @@ def run_during_pause(operations):
     """AWS's and Kafka's deletions keep their meaning, and the backup still gets the records."""
     deleted = []
     sluice("store", "pause")
-    for o, loss in [
-        (o, loss) for o in operations for loss in o.losses if loss.needs_pause
-    ]:
+    unsaved = [(row, loss) for row in operations for loss in row.losses if loss.needs_pause]
+    for o, loss in unsaved:
         run_with_loss(o, loss)
         for path, method in o.others.items():
             world = World(o, loss.steps)
