@@ -36,6 +36,14 @@ prints 'but there is no certificate' "${node[@]}" --listen "0.0.0.0:$ports_base"
 prints 'Address already in use' "${node[@]}" --listen "$native"
 prints 'Cannot assign requested address' "${node[@]}" --tls off --listen 192.0.2.1:4570
 prints 'another process is using the data directory' sluiced --config node-1/config
+echo 'the first passphrase' >passphrase
+locked=(sluiced --data "$work/locked" --admin '' --kinesis '' --lanes 1 --listen "$unused")
+"${locked[@]}" --vault passphrase --vault-secret passphrase 2>"$work/locked.log" &
+started_pids+=($!)
+must "a node locks its vault" until_ok 20 grep -q 'is ready' "$work/locked.log"
+kill "${started_pids[-1]}"
+must "and stops" ends_with 0 20 "${started_pids[-1]}"
+prints 'was locked by passphrase' "${locked[@]}"
 prints 'other nodes replied' sluiced --data "$work/new" --admin '' --kinesis '' --listen "$unused" \
     --cluster "1=$unused,2=127.0.0.1:$((ports_base + 1)),3=127.0.0.1:$((ports_base + 2))"
 
