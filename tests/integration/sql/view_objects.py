@@ -167,7 +167,7 @@ def earlier_clients_create_and_drop_views():
     ]
     for revision, reason in (3, "earlier release"), (4, "its table"):
         edit = job | {"name": "d1", "query": query | {"revision": revision}}
-        status, body = console("job_change", change="UPDATE", job=edit)
+        status, body = console("job_change", change="UPDATE", job=edit, force=True)
         check("new SQL needs the new rules and columns", status == 400 and reason in body, body)
     for request, message in requests:
         status, body = console(request, **message)
