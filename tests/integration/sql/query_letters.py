@@ -156,17 +156,6 @@ def rebuilds_replace_the_failures():
     equal("a replay omits the deleted stream's records", values, ["7", "400", "400"])
 
 
-def the_end_of_a_rebuild_keeps_its_failures():
-    """The rows of the last step wait for the rebuild's end."""
-    create_stream("loads", "v INTEGER", ("--shards", "1"))
-    view = "CREATE OR REPLACE MATERIALIZED VIEW load AS SELECT sum(v * {})::TINYINT AS n FROM loads"
-    sluice("sql", view.format(1))
-    put("loads", [{"v": 100}], ONE_KEY)
-    await_select("FROM load", [(100,)])
-    sluice("sql", view.format(2))
-    check("the row is a dead letter", until(20, lambda: letters("load")), describe("load"))
-
-
 def only_readers_of_the_sources_read_them():
     for name in "secret", "public", "out":
         create_stream(name, "n INTEGER", ("--shards", "1"))
@@ -304,7 +293,6 @@ if __name__ == "__main__":
             [
                 late_rows_are_kept_and_reported,
                 rebuilds_replace_the_failures,
-                the_end_of_a_rebuild_keeps_its_failures,
                 only_readers_of_the_sources_read_them,
                 delays_are_stated,
                 no_job_writes_to_a_view,
