@@ -5,6 +5,7 @@
  * reconciler_jobs.c creates and deletes the jobs' hidden streams to match the objects. */
 #include "proto/feature_levels.h"
 #include "server/control/jobs/delivery_marks.h"
+#include "server/control/jobs/job_backup.h"
 #include "server/control/jobs/job_binding.h"
 #include "server/control/jobs/job_connections.h"
 #include "server/control/controller_pools.h"
@@ -31,11 +32,9 @@
 #include "server/keys/environment.h"
 #include "server/keys/keys.h"
 #include "server/keys/query_tables.h"
-#include "server/state/map/map_view.h"
 #include "server/state/map_resource.h"
 #include "server/lane/lane.h"
 #include "server/lane/presence.h"
-#include "server/tiering/control/store_guard.h"
 #include "server/tiering/store/store_role.h"
 
 enum { DRAIN_BUFFER_MS = 1000, TABLE_SEAL_BYTES = KEYRING_BLOB + 4 };
@@ -654,24 +653,6 @@ static void propose_change(struct job_change *x)
     }
 }
 
-/* Returns true if the change discards direct puts or a view's table, and must wait until the backup
- * has them, or was refused because it cannot get them. */
-static bool awaits_point(struct call *call, const Sluice__JobChange *m)
-{
-    if (m->job->kind == SLUICE__JOB_KIND__QUERY && m->change == CHANGE(DELETE)) {
-        const struct map_stream *table = cluster_map_stream(call->c->map, m->account, m->job->name);
-        return map_stream_is_owned_view(table) &&
-               store_guard_holds_deleting_call(call, table, store_guard_choose(m->force, false));
-    }
-    if (m->job->kind != SLUICE__JOB_KIND__DELIVERY ||
-        (m->change != CHANGE(SKIP) && !(m->change == CHANGE(DELETE) && m->force))) {
-        return false;
-    }
-    const struct map_stream *puts = cluster_map_stream(
-        call->c->map, m->account, internal_job_records(m->job->kind, m->job->name).text);
-    return puts != NULL && store_guard_holds_call(call, puts);
-}
-
 void lead_job(struct call *call)
 {
     struct controller *c = call->c;
@@ -693,7 +674,7 @@ void lead_job(struct call *call)
         call_error(call, code, x.err[0] != '\0' ? x.err : NULL);
     } else if (x.unchanged) {
         on_applied(call, &known);
-    } else if (job_admit_runtime(call, x.m, x.before) && !awaits_point(call, m)) {
+    } else if (job_admit_runtime(call, x.m, x.before) && !job_change_awaits_backup(call, m)) {
         propose_change(&x);
     }
     free(x.body);

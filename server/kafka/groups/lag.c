@@ -2,8 +2,8 @@
  * sends them as itself, because the results also serve the metrics. summary.c filters them.
  *
  * A partition without an offset is measured from its start. If it has no records, its lag is 0.
- * Otherwise, the lag is unknown: it depends on auto.offset.reset, which clients do not send. So does
- * the lag of an offset beyond the partition's end. */
+ * Otherwise, the lag is unknown: it depends on auto.offset.reset, which clients do not send. So
+ * does the lag of an offset beyond the partition's end. */
 #include "server/kafka/groups/lag.h"
 
 #include "server/front/front.h"
