@@ -34,7 +34,7 @@ import {
 
 const addressHelp = {
   url: "A URL, such as https://store.example:9000",
-  database: "HOST:PORT/DATABASE. Append ?sslmode=require to require TLS.",
+  database: "HOST:PORT/DATABASE. For a remote server without TLS, append ?sslmode=disable.",
   directory: "A directory below the workers' file-directory, such as archive",
 };
 
