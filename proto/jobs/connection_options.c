@@ -49,7 +49,7 @@ const struct job_option connection_options[] = {
     {0},
 };
 const char connection_internal_fields[] =
-    "name account sealed created_ms updated_ms warning author";
+    "name account sealed created_ms updated_ms warning tls_by_default author";
 
 enum { ADDRESS_MAX = 1024, CA_MAX = 16384, USER_MAX = 256 };
 

@@ -96,7 +96,8 @@ static void test_every_field_of_an_update_is_accounted_for(void **state)
                                          "stream_id", "settings_version", "topic",
                                          "replicas",  "spare_replica",    "columns",
                                          "formats",   "finish_migration", "encryption",
-                                         "key",       "retention_hours",  "release_capacity"};
+                                         "key",       "retention_hours",  "release_capacity",
+                                         "force"};
     const ProtobufCMessageDescriptor *d = &sluice__stream_update__descriptor;
     for (unsigned i = 0; i < d->n_fields; i++) {
         const char *name = d->fields[i].name;

@@ -195,10 +195,10 @@ static void check_newest_point_has(struct world *w, struct view before)
     CHECK(views_equal(view_records(w), before));
 }
 
-static int trim_all(struct world *w, uint64_t end)
+static int trim_all(struct world *w, uint64_t end, bool force)
 {
     Sluice__StreamTrim m = SLUICE__STREAM_TRIM__INIT;
-    m.force = true;
+    m.force = force;
     m.stream_id = ID(w->stream_id);
     m.offset = end;
     return ask_while_busy(w, leader(w), FRAME_STREAM_TRIM, &m);
@@ -207,15 +207,16 @@ static int trim_all(struct world *w, uint64_t end)
 STORY(a_trim_waits_for_a_slow_store)
 {
     const struct view before = open_with_slow_store(w);
-    CHECK(trim_all(w, before.shards[0].end) == SLUICE_E_OK && view_records(w).n_shards == 0);
+    CHECK(trim_all(w, before.shards[0].end, false) == SLUICE_E_OK && view_records(w).n_shards == 0);
     check_newest_point_has(w, before);
 }
 
-static int limit_size(struct world *w)
+static int limit_size(struct world *w, bool force)
 {
     Sluice__StreamUpdate m = SLUICE__STREAM_UPDATE__INIT;
     Sluice__TopicSettings topic = SLUICE__TOPIC_SETTINGS__INIT;
     m.name = TEXT("s");
+    m.force = force;
     m.topic = &topic;
     topic.retention_bytes = 1024;
     return ask_while_busy(w, 0, FRAME_STREAM_UPDATE, &m);
@@ -224,7 +225,7 @@ static int limit_size(struct world *w)
 STORY(a_lower_retention_waits_for_a_slow_store)
 {
     const struct view before = open_with_slow_store(w);
-    CHECK(limit_size(w) == SLUICE_E_OK);
+    CHECK(limit_size(w, false) == SLUICE_E_OK);
     check_newest_point_has(w, before);
 }
 
@@ -232,7 +233,6 @@ STORY(a_deletion_waits_for_a_slow_store)
 {
     const struct view before = open_with_slow_store(w);
     Sluice__StreamDelete m = SLUICE__STREAM_DELETE__INIT;
-    m.force = true;
     m.name = TEXT("s");
     client_send(dial(w, 0), FRAME_STREAM_DELETE, &m, NULL, 0);
     for (unsigned i = 0; find_stream(w, "s") != NULL; i++) {
@@ -247,15 +247,19 @@ STORY(a_deletion_waits_for_a_slow_store)
     CHECK(views_equal(view_records(w), before));
 }
 
-STORY(a_paused_or_failing_store_prevents_no_removal)
+STORY(a_paused_or_failing_store_lets_only_force_remove)
 {
     const struct view before = open_with_slow_store(w);
     change_store(w, SLUICE__STORE_CHANGE__CHANGE__PAUSE);
     uint64_t began = now_ms(w);
-    CHECK(trim_all(w, 1) == SLUICE_E_OK && now_ms(w) - began < SLOW_MS);
+    CHECK(trim_all(w, 1, false) == SLUICE_E_REFUSED);
+    CHECK(trim_all(w, 1, true) == SLUICE_E_OK && now_ms(w) - began < SLOW_MS);
     set_faults(&(struct object_sim_faults){.ops = 1u << OBJECT_PUT, .deny = true});
     change_store(w, SLUICE__STORE_CHANGE__CHANGE__RESUME);
-    CHECK(trim_all(w, before.shards[0].end) == SLUICE_E_OK && limit_size(w) == SLUICE_E_OK);
+    CHECK(trim_all(w, before.shards[0].end, false) == SLUICE_E_REFUSED);
+    CHECK(limit_size(w, false) == SLUICE_E_REFUSED);
+    CHECK(trim_all(w, before.shards[0].end, true) == SLUICE_E_OK);
+    CHECK(limit_size(w, true) == SLUICE_E_OK);
 }
 
 int main(void)
@@ -269,7 +273,7 @@ int main(void)
         cmocka_unit_test(a_trim_waits_for_a_slow_store),
         cmocka_unit_test(a_lower_retention_waits_for_a_slow_store),
         cmocka_unit_test(a_deletion_waits_for_a_slow_store),
-        cmocka_unit_test(a_paused_or_failing_store_prevents_no_removal),
+        cmocka_unit_test(a_paused_or_failing_store_lets_only_force_remove),
     };
     if (getenv("TEST") != NULL) {
         cmocka_set_test_filter(getenv("TEST"));
