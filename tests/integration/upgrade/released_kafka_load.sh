@@ -170,4 +170,4 @@ after_upgrade() {
     check_transaction_readers
 }
 
-. "$here/released_load.sh" "$release"
+. "$here/released_load.sh" "$release" "$old_level" # it restarts this script with these arguments
