@@ -21,7 +21,10 @@ same "pools" "" "$(described pools | comm -3 - "$work/pools")"
 same "actions and events" "" "$(in_source '"\Ksluice:[A-Z]\w+' server |
     comm -3 - <(sort <(described actions) <(described audit-log) | grep ^sluice:))"
 
+same "Kafka's events" "" "$(in_source '"\Kkafka:[A-Z]\w+' server/control/streams |
+    comm -3 - <(described audit-log | grep ^kafka:))"
+
 same "audit fields" "" "$(in_source '\\"\K\w+(?=\\":)|add_string\(&?t, ",", "\K\w+' \
     server/audit proto/audit_line.c | grep -vx end | # that field is not in the log, but in a file
-    comm -3 - <(described audit-log | grep -v ^sluice: | tr . '\n' | sort -u))"
+    comm -3 - <(described audit-log | grep -v : | tr . '\n' | sort -u))"
 checked manual_tables
