@@ -1,6 +1,6 @@
 """Checks that no change gives its caller the permissions of another user's job."""
 
-from common import ACCOUNT, DENIED, OK, await_setup
+from common import ACCOUNT, DENIED, INVALID, OK, await_setup
 from entry import Entry, allow, deny
 from table_native_jobs import change, code, connection, create, settings
 from tenant import ROLE
@@ -53,7 +53,7 @@ def run_role_removal(checker):
         send(checker, "job_change removing a role", request, DENIED)
     t.iam("DeleteRole", role=t.role)
     world.grant(developer)
-    send(checker, "job_change after a role's deletion", function_change(t, "UPDATE", name), OK)
+    send(checker, "job_change after a role's deletion", function_change(t, "UPDATE", name), INVALID)
     check_runs(checker, "after a role's deletion", mapping, DENIED)
     delete_function(t, name)
     world.grant([allow("lambda:CreateFunction", "*")])

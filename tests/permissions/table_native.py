@@ -89,7 +89,8 @@ def update_first(**fields):
 
 
 def encrypt_first(t):
-    update_first(encryption="START", key=t.key)(t)
+    """Uses the cluster's key, because the policy of t.key would also require kms:Decrypt."""
+    update_first(encryption="START", key="alias/aws/kinesis")(t)
 
 
 def resource_entries(kind, needs):

@@ -113,7 +113,8 @@ def job_entries(kind):
         entry(
             "UPDATE",
             "UPDATE",
-            lambda t: change(t, "UPDATE", kind, **settings(t, kind)),
+            # Without `force`, the JSON API reads and plans a query as the caller.
+            lambda t: change(t, "UPDATE", kind, **settings(t, kind)) | {"force": kind == "QUERY"},
             uses + (";kinesis:GetRecords stream" if kind == "QUERY" else ""),
             fresh=fresh,
         ),
