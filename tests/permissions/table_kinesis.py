@@ -157,7 +157,12 @@ ENTRIES = [
     on_stream("EnableEnhancedMonitoring", METRICS),
     on_stream("DisableEnhancedMonitoring", METRICS),
     on_stream("StartStreamEncryption", encryption, fresh="stream"),
-    on_stream("StopStreamEncryption", encryption, fresh="stream", prepare=encrypt_first),
+    on_stream(
+        "StopStreamEncryption",
+        {"EncryptionType": "KMS", "KeyId": "alias/aws/kinesis"},
+        fresh="stream",
+        prepare=encrypt_first,
+    ),
     on_stream("UpdateMaxRecordSize", {"MaxRecordSizeInKiB": 2048}, named=False),
     on_stream(
         "UpdateStreamMode",
