@@ -142,6 +142,7 @@ COVERED_BY = {
         "client/cli/jobs/dead_letter.c": LETTERS,
         "client/cli/records/produce.c": "produce produce-aggregated",
         "client/cli/records/put.c": "put",
+        "client/cli/records/tombstones.c": "- repeats the delete records of put in other shards",
         "client/cli/records/transform.c": "transform",
         "client/common/function_code.c": HIDDEN,
         "client/python/src/client.c": "python-client",
