@@ -9,7 +9,7 @@ export SLUICE_DUCKDB
 must "two nodes and a worker start" cluster_up "$work/cluster" --nodes 2 --workers 1 --set limits=off --set kafka=on
 must "a quota is set" exits 0 "$sluice" quota set --default accounts --shards 100
 must "a stream is made" exits 0 "$sluice" stream create orders
-must "and one for results" exits 0 "$sluice" stream create large
+must "and one for results" exits 0 "$sluice" stream create large --mode on-demand
 must "its records have columns" exits 0 "$sluice" stream columns orders 'n BIGINT'
 must "a continuous query reads it" exits 0 "$sluice" query create large --memory 256 'INSERT INTO large SELECT n FROM orders WHERE n > 10'
 must "records come" exits 0 "$sluice" put orders <(seq -f '{"n": %g}' 100)
