@@ -49,10 +49,11 @@ void transform_describe_failure(struct sluice_consumer_shard *s, int code, char 
  * that the last ones were made of, rising, each once. At most `max`; *n of them. 0, or an error. */
 int transform_reached(struct sluice_consumer_shard *s, unsigned target, uint64_t *offsets,
                       size_t max, size_t *n) __attribute__((warn_unused_result));
-/* Sets *end to the offset after the last record of which the target has an output, or to 0. Needs
- * output_bits. Returns 0, or an error code with a message in `err`. */
-int transform_get_written_end(struct sluice_consumer_shard *s, unsigned target, uint64_t *end,
-                              char err[ERR_MAX]) __attribute__((warn_unused_result));
+/* Sets *position to that of the last output that the target has, or to 0. Above its output_bits is
+ * the offset after the output's record. Returns 0, or an error code with a message in `err`. */
+int transform_get_written_position(struct sluice_consumer_shard *s, unsigned target,
+                                   uint64_t *position, char err[ERR_MAX])
+    __attribute__((warn_unused_result));
 /* Returns how many outputs the current record has had, including those of transform_of_time(). */
 uint32_t transform_count_outputs(struct sluice_consumer_shard *s);
 /* Uses up the number of an output that is not put, so that later outputs keep theirs. */

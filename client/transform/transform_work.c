@@ -268,8 +268,8 @@ int transform_reached(struct sluice_consumer_shard *s, unsigned target, uint64_t
     return 0;
 }
 
-int transform_get_written_end(struct sluice_consumer_shard *s, unsigned target, uint64_t *end,
-                              char err[ERR_MAX])
+int transform_get_written_position(struct sluice_consumer_shard *s, unsigned target,
+                                   uint64_t *position, char err[ERR_MAX])
 {
     const struct transform_work *w = work_of(s);
     size_t n;
@@ -278,7 +278,7 @@ int transform_get_written_end(struct sluice_consumer_shard *s, unsigned target, 
         transform_describe_failure(s, code, err);
         return code;
     }
-    *end = w->n_reached > 0 ? w->reached[w->n_reached - 1] >> transform_bits(w->transform) : 0;
+    *position = w->n_reached > 0 ? w->reached[w->n_reached - 1] : 0;
     return 0;
 }
 

@@ -6,6 +6,7 @@
 #include "proto/base.h"
 #include "proto/error.h"
 #include "proto/internal_stream.h"
+#include "proto/lease_counter.h"
 #include "server/application/lease_expiry.h"
 #include "server/application/lease_plan.h"
 #include "server/application/lease_sources.h"
@@ -347,8 +348,8 @@ void leases_plan(struct leases *t, uint64_t now_ms)
 
 uint64_t leases_get_restore_counter(const struct leases *t)
 {
-    enum { JUMP_BITS = 20, JUMPS_MAX = 4000 }; /* a fence's epoch has 32 bits */
-    return min_u64(t->map->restored_owner, JUMPS_MAX) << JUMP_BITS;
+    enum { JUMPS_MAX = 4000 }; /* a fence's epoch has 32 bits */
+    return min_u64(t->map->restored_owner, JUMPS_MAX) * LEASE_RESTORE_JUMP;
 }
 
 /* After a restore or a recovery, fences and workers may know counters that the leases lack. A

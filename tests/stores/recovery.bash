@@ -79,8 +79,14 @@ store_is() { sluice -o json store describe | jq -e ".state == \"$1\"" >/dev/null
 judge() { /usr/bin/python3 "$stores/recovery.py" "$@"; }
 read_stream() { sluice get "$1" --format json >"$1"; }
 has_records() { read_stream orders && judge records seen orders "$1"; }
-is_copied() { read_stream copies && judge copies orders copies; }
-is_counted() { read_stream counts && judge counts seen orders counts "$loss_ms"; }
+# Under load, a query's targets can be ahead of the records that the backup has.
+accept_loss() {
+    ! sluice query describe "$1" | grep -q "query acknowledge $1" || sluice query acknowledge "$1"
+}
+is_copied() { accept_loss copies && read_stream copies && judge copies orders copies; }
+is_counted() {
+    accept_loss counts && read_stream counts && judge counts seen orders counts "$loss_ms"
+}
 is_consumed() { [ -z "$(sluice get orders | grep -vxFf <(cat consumed-*) | head -n 1)" ]; }
 fingerprint() { (cd "$1" && find . -type f -exec md5sum {} + | sort); }
 
@@ -110,8 +116,8 @@ check_pipeline() {
     in_background sluice consume billing orders >>"consumed-$generation" 2>>clients.log
     must "new records are accepted" exits 0 sluice put orders <(numbered_lines "$1" 500)
     check "no sequence number is used twice" has_records "$point_ms"
-    must "each record is copied once" until_ok 10 is_copied
-    must "and counted once" until_ok 10 is_counted
+    must "each record is copied once" until_ok 20 is_copied
+    must "and counted once" until_ok 20 is_counted
     check "the consumer misses none" until_ok 10 is_consumed
     check "and has not started over" \
         [ "$(wc -l <"consumed-$generation")" -lt "$(wc -l <orders)" ]

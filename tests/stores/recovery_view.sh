@@ -44,7 +44,6 @@ must "the node stops" ends_with 0 10 "$single_pid"
 
 must "a new node runs" start_node new
 must "the restore" exits 0 "$sluice" cluster restore "$url" --passphrase-file passphrase --force
-check "it warns of double counts" says "count .* twice.*query resume NAME --start oldest"
 check "the table has only its current row" until_prints 10 '{"n":2}' read_total
 must "the view resumes" exits 0 "$sluice" query resume total
 must "so does its reader" exits 0 "$sluice" query resume doubled

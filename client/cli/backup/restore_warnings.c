@@ -1,17 +1,6 @@
 /* restore_warnings.c: see restore_warnings.h. */
 #include "client/cli/backup/restore_warnings.h"
 
-#include "proto/util/str.h"
-
-static bool may_have_queries(const Sluice__StoreRestore *m, const Sluice__StoreRestoreReply *r)
-{
-    bool found = m->resume_jobs; /* the reply lists only paused jobs */
-    for (size_t i = 0; i < r->n_paused_jobs && !found; i++) {
-        found = str_has_prefix(r->paused_jobs[i], "query:");
-    }
-    return found;
-}
-
 void restore_warnings_print(const Sluice__StoreRestore *m, const Sluice__StoreRestoreReply *r)
 {
     if (m->as_standby) { /* a periodic check, which must be quiet while it passes */
@@ -23,11 +12,6 @@ void restore_warnings_print(const Sluice__StoreRestore *m, const Sluice__StoreRe
         cli_error("warning: users, access keys, roles, policies, connections and Kafka ACLs return "
                   "to their state in the backup. Repeat any later revocation, and add later ACLs "
                   "again");
-    }
-    if (rewinds_cluster && may_have_queries(m, r)) {
-        cli_error("warning: a query with several stages, such as an aggregation of another's "
-                  "results, can count the last minutes' records twice. If its sources still have "
-                  "all records, 'sluice query resume NAME --start oldest' recomputes a paused one");
     }
     if (r->offsets_jump) {
         cli_error("note: Kafka's tools count the jump in the offsets as lag until a consumer has "

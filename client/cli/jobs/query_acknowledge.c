@@ -32,6 +32,6 @@ const struct cli_command cli_query_acknowledge = {
     1,
     "Accept the late and failed records that a query has left out so far. A SELECT on its view "
     "then warns only of later ones. The dead letters are kept. A query that has stopped because "
-    "its state or target was recovered continues with the results that it has.",
+    "of a recovery or a restore continues with the results that it has.",
     {{.name = NULL}},
     run_acknowledge};

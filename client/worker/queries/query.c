@@ -100,6 +100,7 @@ static bool read_shard_info(const Sluice__StreamReply *r, const struct sluice_co
             out->task.created_s = one->created_s;
             out->closed = !one->open;
             out->ended_ms = one->ended_ms;
+            out->ended_offset = one->ended_offset;
             out->retention_ms = compaction_readable_ms(r);
             return true;
         }
@@ -444,6 +445,8 @@ struct query_run *query_run_new(struct job *j, const Sluice__JobInfo *job, const
     q->partitions = q->wanted_partitions = m->partitions;
     q->created_ms = job_latest_ms(job);
     q->version = job->version;
+    q->acknowledged_ms = job->acknowledged_ms;
+    snprintf(q->name, sizeof q->name, "%s", job->name);
     q->kafka_output = job->kafka_output;
     q->names = xstrdup("");
     q->streams = xstrdup("");

@@ -61,6 +61,8 @@ struct query_run {
     uint32_t wanted_partitions;
     bool is_successor;              /* it computes the state for an update, and runs no shard */
     uint64_t created_ms, version;   /* of the job */
+    uint64_t acknowledged_ms;       /* likewise */
+    char name[JOB_NAME_MAX + 1];    /* likewise */
     struct query_revision revision; /* as of the run's start */
     bool kafka_output;              /* see JobInfo */
     struct query_update *update; /* NULL, unless `query` has the settings that an update replaces */
@@ -147,6 +149,7 @@ struct query_shard_info {
     bool closed;
     uint64_t
         ended_ms; /* its children's records are not earlier; 0: it is not known to have ended */
+    uint64_t ended_offset;
 };
 /* Returns false and fills `err` if the shard's stream cannot be described. With `ended`, a cached
  * description is used only if it has the shard's end. */

@@ -6,6 +6,7 @@
  *   rebuild_columns.c  names the incomplete columns in the status
  *   rebuild_history.c  reads the source streams up to the query's position
  *   rebuild_restore.c  chooses a snapshot to start from
+ *   rebuild_table.c    finds the rows that a view's table has without the query's state
  *   rebuild_notes.c    describes the result to users
  *   rebuild_failures.c keeps and counts the records that are late or fail
  *
@@ -61,6 +62,11 @@ bool rebuild_run_task(struct query_rebuild *b, const struct query_task *t,
 bool rebuild_run_source(struct query_rebuild *b, const char *stream, uint32_t shard,
                         const struct query_task *t, struct misfit_state *misfit,
                         const struct query_input *in);
+
+/* ---- rebuild_table.c ---- */
+
+/* Makes the rows of a restored or recovered view's table results of the task of a partition. */
+bool rebuild_pass_table_keys(struct query_rebuild *b, const struct query_task *previous);
 
 /* ---- rebuild_division.c ---- */
 

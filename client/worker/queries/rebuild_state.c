@@ -138,7 +138,9 @@ static bool open_partition(struct rebuild_attempt *a, uint32_t i)
     bool ok =
         query_task_open(a->run->engine, &task, a->run->hidden, &a->previous[i], b->err) &&
         (saved.note.plan != b->update->edit.previous_plan || query_state_read(&p, &saved, b->err));
-    return check_engine(b, ok) && (!a->before.restarts || replay_blocks(a, i));
+    return check_engine(b, ok) &&
+           (!a->before.restarts ||
+            (replay_blocks(a, i) && (i > 0 || rebuild_pass_table_keys(b, &a->previous[i]))));
 }
 
 static bool open_snapshot(struct rebuild_attempt *a, uint32_t i)

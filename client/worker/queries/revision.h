@@ -24,6 +24,8 @@
 
 #define QUERY_REVISION_KEY "j/q/"
 #define QUERY_FAILURE_KEY "j/q/f" /* text: the last generation in which a partition has failed */
+/* text: JobInfo.acknowledged_ms when the query first stopped after the last restore */
+#define QUERY_RESTORE_KEY "j/q/x"
 #define QUERY_REBUILD_KEY "j/q/r"
 #define QUERY_PROGRESS_PREFIX "j/p/" /* followed by a shard, as in the key of its report */
 enum { QUERY_SOURCES_MAX = 64, QUERY_TEXT_SIZE = 256 };

@@ -16,6 +16,7 @@
 #include "client/worker/queries/decoding.h"
 #include "client/worker/queries/query.h"
 #include "client/worker/queries/replayed.h"
+#include "client/worker/queries/restore_check.h"
 #include "client/worker/queries/snapshot.h"
 #include "client/worker/queries/state.h"
 #include "client/worker/queries/update.h"
@@ -560,6 +561,12 @@ int query_shard_ended(struct sluice_consumer_shard *s)
         }
         return query_update_report(h, NULL, err) ? SLUICE_CONSUMER_AGAIN : restart_shard(h, err);
     }
+    if (!h->partition && !query_check_restore(h, err)) {
+        report_state(
+            h, err[0] != '\0' ? SLUICE__JOB_STATE__STATE__STUCK : SLUICE__JOB_STATE__STATE__WAITING,
+            err);
+        return SLUICE_CONSUMER_AGAIN;
+    }
     if (shard_is_asleep(h) && !shard_wake(h, err)) {
         return restart_shard(h, err);
     }
@@ -641,7 +648,8 @@ static bool start_shard(struct query_shard *h, char err[ERR_MAX])
         return false;
     }
     if (h->partition) {
-        return query_partition_restore(h, err) && query_loss_load(h, err);
+        return query_check_restore(h, err) && query_partition_restore(h, err) &&
+               query_loss_load(h, err);
     }
     int code = transform_reached(h->consumer, 0, h->cuts, QUERY_PARTITIONS_MAX, &h->n_cuts);
     if (code != 0) {

@@ -37,18 +37,19 @@ static bool probe_targets(struct query_shard *h, char err[ERR_MAX])
 {
     const struct query_update *u = h->run->update;
     for (unsigned i = 0; i < u->n_targets; i++) {
-        uint64_t end = 0;
-        int code = transform_get_written_end(h->consumer, i, &end, err);
+        uint64_t last = 0;
+        int code = transform_get_written_position(h->consumer, i, &last, err);
         if (code == SLUICE_E_NOT_FOUND || code == SLUICE_E_DENIED) {
             int other = u->replacements[i];
             h->update.replaced |= 1U << i;
-            code =
-                other >= 0 ? transform_get_written_end(h->consumer, (unsigned)other, &end, err) : 0;
+            code = other >= 0
+                       ? transform_get_written_position(h->consumer, (unsigned)other, &last, err)
+                       : 0;
         }
         if (code != 0) {
             return false;
         }
-        h->update.written_end = max_u64(h->update.written_end, end);
+        h->update.written_end = max_u64(h->update.written_end, last >> JOB_QUERY_OUTPUT_BITS);
     }
     err[0] = '\0';
     return true;

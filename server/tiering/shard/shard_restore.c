@@ -152,7 +152,7 @@ static bool propose_batches(struct shard *s, struct shard_restore *x)
 }
 
 /* A query's own stream reuses its lost offsets. A fence beyond its restored end would therefore
- * skip new results (T9). */
+ * skip new results (T9). Workers recognize a lowered fence, and stop the query. */
 static void lower_fences(struct fences *fences, const struct cluster_map *map)
 {
     for (uint32_t i = 0; i < fences->n; i++) {

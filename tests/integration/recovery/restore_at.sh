@@ -133,7 +133,6 @@ check "the cluster is restored" exits 0 restore_all --at "$early"
 check "it explains the jump" says "offsets jump.*maxOffsetsPerTrigger"
 check "and the lag that tools show" says "as lag until.*by an absolute offset"
 check "it lists the user" says "^user +[0-9]+ +ann +- +deleted"
-check "it does not warn of queries" test -z "$(grep "several stages" "$work/err")"
 check "it has the early record" until_prints 5 1 records
 check "the Kafka group reads it" test "$(read_as_group -c 1)" = 1
 check "the revocation can be repeated" exits 0 "$sluice" user delete ann

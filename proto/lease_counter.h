@@ -1,0 +1,8 @@
+/* lease_counter.h: the ranges of a lease's counter, which is also the epoch of its fences. */
+#ifndef SLUICE_PROTO_LEASE_COUNTER_H
+#define SLUICE_PROTO_LEASE_COUNTER_H
+
+/* Each restore of the cluster raises the counters to the next multiple of this. */
+enum { LEASE_RESTORE_JUMP = 1 << 20 };
+
+#endif
