@@ -114,6 +114,9 @@ static void describe_for_writer(const struct shard *s, const struct promising *p
     }
     /* Its next rows must not precede the ones that exist. */
     reply->time_ms = max_u64(reply->time_ms, s->state.highest_ms);
+    if (s->state.next == 0) { /* they are in its parent, after a restore or recovery */
+        reply->time_ms = max_u64(reply->time_ms, s->board.inherited_ms);
+    }
     reply->pending_ms = reply->time_ms - complete_ms;
 }
 
@@ -283,8 +286,8 @@ static void take_report(struct shard *s, struct promising *p)
 static void begin_term(struct shard *s)
 {
     s->board.term = s->term;
-    s->board.inherited_ms =
-        s->state.next > 0 ? source_step_end_ms(shard_get_latest_clock_ms(s)) : 0;
+    bool has_rows = s->state.next > 0 || s->state.identity.shard != 0;
+    s->board.inherited_ms = has_rows ? source_step_end_ms(shard_get_latest_clock_ms(s)) : 0;
     free(s->board.progress);
     s->board.progress = NULL;
 }
