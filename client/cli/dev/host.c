@@ -332,6 +332,7 @@ bool dev_environment_reset(const char *endpoint)
     char **kept = environ;
     for (char **entry = environ; *entry != NULL; entry++) {
         if (str_has_prefix(*entry, "SLUICE_DUCKDB=") ||
+            str_has_prefix(*entry, "AWS_EC2_METADATA_DISABLED=") ||
             !(str_has_prefix(*entry, "SLUICE_") || str_has_prefix(*entry, "AWS_"))) {
             *kept++ = *entry;
         }

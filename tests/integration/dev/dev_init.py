@@ -209,6 +209,17 @@ def test_restart():
         equal("the advice works", sluice(report, "get", "log").stdout.split()[4:], ["changed"])
 
 
+def test_metadata_lookups_stay_off():
+    process = spawn(*QUICK, AWS_EC2_METADATA_DISABLED="true")
+    assert process.stdout.readline(), process.stderr.read()
+    children = subprocess.check_output(["pgrep", "-P", str(process.pid)], text=True).split()
+    variables = [Path("/proc", pid, "environ").read_bytes() for pid in children]
+    process.terminate()
+    process.communicate()
+    check("the node and the worker run", len(children) >= 2, children)
+    check("both have the variable", all(b"AWS_EC2_METADATA_DISABLED=true" in v for v in variables))
+
+
 def test_hanging():
     create_files(".", {"hang.sh": "trap 'exit 0' INT; setsid sleep 600 & echo $$ $! >pids; wait"})
     options = [*QUICK, "--dir", "hung", "--init", "hang.sh"]
