@@ -194,6 +194,9 @@ int cli_job_change(struct cli *c, Sluice__JobChange *m, Sluice__JobInfo *job, co
 int cli_job_change_with_json(struct cli *c, Sluice__JobChange *m, Sluice__JobInfo *job,
                              const char *done, json_t *more)
 {
+    if (cli_has(c, "role") && cli_value(c, "role") != NULL && cli_value(c, "role")[0] == '\0') {
+        return cli_usage(c, "--role must not be empty; use --role none for a job without a role");
+    }
     Sluice__JobReply *reply;
     m->job = job;
     job->name = TEXT(c->words[0]);

@@ -210,6 +210,8 @@ def function_and_mapping() -> None:
     check("the role can be removed", until(18, lambda: not invoke("f")["SessionToken"]))
     output = sluice.run("function", "update", "f", "--role", "typo")[1]
     check("a plain name must exist", "there is no role typo" in output, output)
+    output = sluice.run("function", "update", "f", "--role", "")[1]
+    check("the command refuses an empty role", "--role must not be empty" in output, output)
 
 
 def mistakes() -> None:
