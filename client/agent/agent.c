@@ -15,6 +15,7 @@
 #include "client/agent/takeover.h"
 #include "client/common/clock.h"
 #include "client/common/local_key.h"
+#include "client/common/profile.h"
 #include "proto/base.h"
 #include "proto/internal_stream.h"
 #include "proto/util/err.h"
@@ -211,6 +212,12 @@ static bool open_publisher(struct agent *a)
                                            .rewound = log_rewind,
                                            .user = (void *)s};
     sluice_client_environment(&client);
+    const char *profile = getenv(PROFILE_VARIABLE);
+    if (client.endpoints == NULL && profile != NULL && profile[0] != '\0') {
+        agent_log("cannot start: " PROFILE_VARIABLE " is set, but the agent reads no profiles. "
+                  "Set SLUICE_ENDPOINTS, or unset it");
+        return false;
+    }
     local_key_apply(&a->local_key, "sluice-agent", &client);
     const struct sluice_publisher_options o = {.client = &client,
                                                /* the send queues have their own limits */

@@ -166,6 +166,9 @@ refuses "line 3: the value is empty" "${start}ca ="
 refuses "both access-key and secret-key" "${start}secret-key = hunter2"
 refuses "only one of" "${start}aws-profile = company\ntoken-file = token"
 refuses "'sso' must have an access key" "${start}aws-profile = sso"
+status "the agent with a profile" 1 env -u SLUICE_ENDPOINTS SLUICE_PROFILE=p \
+    "$(dirname "$sluice")/sluice-agent" --checkpoints "$work/checkpoints" --stream s "$work/app.log"
+told "the agent with a profile" "reads no profiles"
 status "an empty name" 2 sluice --profile "" stream list
 printf '%b' "$start" | sed 's/$/\r/' | iconv -t utf-16 >"$file"
 chmod 644 "$file"
