@@ -23,6 +23,7 @@ from logs_client import ARN, DIRECTORY, ENDPOINTS, await_messages, logs, message
 
 FIRST = ENDPOINTS[0]  # node 1, which has the worker
 ROLE = "arn:aws:iam::000000000000:role/none"
+TEST_KEY = {"AWS_ACCESS_KEY_ID": "test", "AWS_SECRET_ACCESS_KEY": "test"}  # causes a warning
 JSON = {"Content-Type": "application/json"}
 watch, firehose, kinesis, functions = (
     boto3.client(name, endpoint_url=FIRST)
@@ -49,6 +50,7 @@ def create_function(name: str, user: Any = client.ADMIN, **settings: Any) -> str
         output.writestr(entry, BOOTSTRAP)
     request = {"FunctionName": name, "Runtime": "provided.al2023", "Role": ROLE, "Timeout": 200}
     request |= {"Handler": "x", "Code": {"ZipFile": base64.b64encode(archive.getvalue()).decode()}}
+    request["Environment"] = {"Variables": TEST_KEY}
     created = post("lambda", "/2015-03-31/functions", JSON, request | settings, user)
     return created["LoggingConfig"]["LogGroup"]
 
@@ -82,7 +84,7 @@ def text_format() -> None:
     equal("the group has a size limit", sluice(f"logs describe {group}")["max_bytes"], 256 << 20)
     matches("the stream's name", stream, r"^\d{4}/\d\d/\d\d/\[\$LATEST\][0-9a-f]{32}$")
     warning, first, *rest = messages(group)
-    matches("the absent role is reported", warning, "^LAMBDA_WARNING: the function's role")
+    matches("the test key is reported", warning, "^LAMBDA_WARNING: the function sets AWS_ACCESS")
     equal("the environment names it", first, f"init {group} {stream}\n")
     start, end = "START RequestId: N Version: $LATEST\n", "END RequestId: N\n"
     report = "REPORT RequestId: N\tDuration: N ms\tBilled Duration: N ms\tMemory Size: N MB\t"
@@ -98,7 +100,7 @@ def json_format() -> None:
     invoke("json", "time.sleep(100)")
     (report,) = await_messages("shared", '{ $.type = "platform.report" }')
     (warning,) = await_messages("shared", '{ $.level = "WARN" }')
-    matches("the absent role is reported", json.loads(warning)["message"], "^the function's role")
+    matches("the test key is reported", json.loads(warning)["message"], "^the function sets AWS_")
     equal("a timeout is reported", json.loads(report)["record"]["status"], "timeout")
 
 

@@ -261,6 +261,14 @@ def follow_advice(load: Load) -> Any:
     return report
 
 
+def acknowledge_view(view: str) -> None:
+    """Nothing proves that the survivor has all of the view's state, so its owner must decide."""
+    advice = f"sluice query acknowledge {view}"
+    stops = until(60, lambda: advice in describe("query", "describe", view)["reason"])
+    check("the view stops, and names the command that keeps its results", stops)
+    sluice(*advice.split()[1:])
+
+
 def check_results(load: Load, report: Any) -> list[int]:
     """Stops the writers and checks the readers. Returns the stored orders."""
     load.producer.stop()
@@ -355,6 +363,7 @@ def main() -> None:
     time.sleep(45)  # the operator arrives after the clients' first timeouts
     report = follow_advice(load)
     recovered_ms = int(time.time() * 1000)
+    acknowledge_view(load.view)
     load.await_clients(RECOVERY_S)
     check_repairs(load, report, check_results(load, report))
     load.payments.stop()

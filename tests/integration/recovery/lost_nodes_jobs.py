@@ -234,9 +234,6 @@ def run_until_loss(jobs: Jobs) -> None:
 
 
 def check_views(jobs: Jobs, repairs: dict[str, str]) -> None:
-    if COPY == "current":
-        equal("views continue exactly", until_equal(60, jobs.list_wrong_views, []), [])
-
     def get_reason(view: str) -> str:
         status = describe("query", "describe", view)
         return str(status["reason"]) if status["state"] == "stuck" else ""
@@ -245,9 +242,12 @@ def check_views(jobs: Jobs, repairs: dict[str, str]) -> None:
         if view in repairs:
             stops = until(30, lambda v=view: repairs[v] in get_reason(v))
             check(f"{view} stops, and names its repair", stops, get_reason(view))
-            world.run_repair(repairs[view])
+            if COPY == "current":  # the survivor has everything, but nothing proves that
+                sluice("query", "acknowledge", view)
+            else:
+                world.run_repair(repairs[view])
         equal(f"{view} then runs", until_equal(60, lambda v=view: get_reason(v), ""), "")
-    equal("repaired views are right", until_equal(60, jobs.list_wrong_views, []), [])
+    equal("the views are exact", until_equal(60, jobs.list_wrong_views, []), [])
     jobs.write()
     equal("and stay so", until_equal(60, jobs.list_wrong_views, []), [])
 
