@@ -124,7 +124,7 @@ static int list(struct cli *c)
 }
 
 const struct cli_command cli_key_list = {
-    "key", "list", "", 0, 0, "List the encryption keys.", {{.name = NULL}}, list};
+    "key", "list", "", 0, 0, "List the encryption keys that you may describe.", {{.name = NULL}}, list};
 
 static int describe(struct cli *c)
 {
