@@ -5,12 +5,15 @@
 
 #include "server/access/action_scope.h"
 #include "server/policy/policy_actions.h"
+#include "server/policy/policy_resources.h"
 
 struct policy *action_spelling_parse(const char *document, enum policy_use use,
                                      const char *partition, bool auth, char err[256])
 {
     struct policy *p = policy_parse_new(document, strlen(document), use, partition, err);
-    if (p != NULL && auth && !policy_check_restrictions(p, action_scope_get_name, err)) {
+    if (p != NULL && auth &&
+        !(policy_check_restrictions(p, action_scope_get_name, err) &&
+          policy_check_resources(p, err))) {
         policy_free(p);
         return NULL;
     }

@@ -5,7 +5,7 @@
 #include "proto/util/err.h"
 #include "server/policy/policy.h"
 
-/* Like policy_parse_new(). With `auth`, it also applies policy_check_restrictions(). */
+/* Like policy_parse_new(). With `auth`, it also refuses restrictions without effect. */
 struct policy *action_spelling_parse(const char *document, enum policy_use use,
                                      const char *partition, bool auth, char err[256]);
 /* Sets a warning if an identity policy has a misspelled action, and otherwise an empty string. */

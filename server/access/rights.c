@@ -249,6 +249,28 @@ static int choose_on_log_group(const struct rights *r, const struct caller *call
     return SLUICE_E_DENIED;
 }
 
+/* In AWS, polling needs an iterator, so a Deny of that action stops it in every protocol. */
+static int check_iterator_denial(const struct rights *r, const struct caller *caller,
+                                 const struct action_subject *m, bool *lasting,
+                                 struct rights_asked *asked, char err[ERR_MAX])
+{
+    struct thing t;
+    thing_of(r, m, ACTION_ON_STREAM, &t);
+    const struct access_question q = {.caller = caller,
+                                      .action = "kinesis:GetShardIterator",
+                                      .resource = t.arn,
+                                      .account = t.account,
+                                      .carries = t.carries,
+                                      .now_ms = r->now_ms,
+                                      .kafka_operation = r->kafka_operation};
+    int code = access_any_denies(r->access, &q, lasting, err);
+    code = code != 0 ? code : copy_rights_check(r->access, r->map, &q, lasting, err);
+    if (code != 0) {
+        name(asked, q.action, &t);
+    }
+    return code;
+}
+
 /* One of the choice suffices. The reason, and what is told of it, are the first one's. */
 static int choose_action(const struct rights *r, const struct caller *caller,
                          const struct action_choice *c, const struct action_subject *m,
@@ -270,7 +292,9 @@ static int choose_action(const struct rights *r, const struct caller *caller,
             name(asked, action, &t);
         }
     }
-    return code;
+    return code == 0 && c == actions_of_shard(FRAME_FETCH)
+               ? check_iterator_denial(r, caller, m, lasting, asked, why)
+               : code;
 }
 
 /* Authorizes a request for an internal stream as its owner. `m` has the resolved name. */

@@ -23,6 +23,7 @@
 #include "proto/utf8.h"
 #include "server/control/quotas/quotas.h"
 #include "server/policy/policy.h"
+#include "server/policy/policy_resources.h"
 #include "server/policy/policy_retire.h"
 #include "server/state/tag_text.h"
 #include "server/state/map/map_compaction.h"
@@ -97,8 +98,8 @@ int check_untags(char *const *keys, size_t n, const char **why)
 }
 
 /* Who else may use a stream or key. What would not be judged as it is meant is not taken. */
-static int check_policy(struct call *call, const char *account, const char *text, size_t max,
-                        const char **why)
+static int check_policy(struct call *call, const char *account, const char *stream,
+                        const char *text, size_t max, const char **why)
 {
     if (strlen(text) > max) {
         snprintf(call->reason, sizeof call->reason, "the policy is longer than %zu KiB", max >> 10);
@@ -119,8 +120,11 @@ static int check_policy(struct call *call, const char *account, const char *text
         snprintf(call->reason, sizeof call->reason,
                  "only the cluster's own account can deny %s: remove it from the policy", action);
     }
+    bool ok = p != NULL && action == NULL &&
+              (stream == NULL || !settings_auth(s) ||
+               policy_check_stream_name(p, stream, call->reason));
     policy_free(p);
-    return p != NULL && action == NULL ? SLUICE_E_OK : invalid(why, call->reason);
+    return ok ? SLUICE_E_OK : invalid(why, call->reason);
 }
 
 /* The group of an application: what streams can have is not for it. */
@@ -284,7 +288,7 @@ static int check_resource(struct call *call, void *message, const char **why)
     if (policy && m->drop_policy) {
         return invalid(why, "cannot set and delete a policy in the same request");
     }
-    int code = policy ? check_policy(call, m->account, m->policy, POLICY_BYTES, why) : SLUICE_E_OK;
+    int code = policy ? check_policy(call, m->account, m->stream, m->policy, POLICY_BYTES, why) : SLUICE_E_OK;
     code = code == SLUICE_E_OK ? check_untags(m->untag, m->n_untag, why) : code;
     return code == SLUICE_E_OK ? check_tags(m->tags, m->n_tags, why) : code;
 }
@@ -338,7 +342,7 @@ static int check_key(struct call *call, void *message, const char **why)
     if (m->kind == SLUICE__KEY_CHANGE__KIND__RESOURCE && m->n_tags == 0 && m->n_untag == 0 && m->policy[0] == '\0') {
         return invalid(why, "nothing to change");
     }
-    int code = m->policy[0] != '\0' ? check_policy(call, m->account, m->policy, KEY_POLICY_BYTES, why) : SLUICE_E_OK;
+    int code = m->policy[0] != '\0' ? check_policy(call, m->account, NULL, m->policy, KEY_POLICY_BYTES, why) : SLUICE_E_OK;
     code = code == SLUICE_E_OK ? check_key_days(m, why) : code;
     code = code == SLUICE_E_OK ? check_untags(m->untag, m->n_untag, why) : code;
     return code == SLUICE_E_OK ? check_tags(m->tags, m->n_tags, why) : code;

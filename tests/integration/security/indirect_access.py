@@ -146,12 +146,27 @@ def compaction() -> None:
         check(f"stream {command}", is_denied(f"stream {command} --yes"))
 
 
+def iterators() -> None:
+    sluice("stream", "create", "latest", "--shards", "1", "--cleanup", "compact")
+    for name in "source", "latest":
+        aws("kinesis").put_record(StreamName=name, PartitionKey="k", Data=b"x")
+    for name in "source", "latest":
+        arn = f"arn:aws:kinesis:*:*:stream/{name}"
+        sluice.set_policy("ann", ALL, ("Deny", "kinesis:GetShardIterator", arn))
+        denied = [s for s in ("source", "latest") if is_denied(f"get {s}")]
+        equal("a Deny of iterators stops native reads", denied, [name])
+    rule = {"Effect": "Deny", "Principal": "*", "Action": "*", "Resource": arn}
+    policy = json.dumps({"Statement": rule})
+    text = console("resource_change", stream="source", policy=policy)[1]
+    check("a stream's Deny must name it", "names only other streams" in text, text)
+
+
 DELIVER = "delivery create --from source --to http --connection c"
 sluice("stream", "create", "source", "--shards", "1")
 sluice("connection", "create", "c", "--kind", "http", "--address", store.url)
 sluice(*DELIVER.split(), "d")
 create_function("f")
 sluice("mapping", "create", "m", "--from", "source", "--function", "f")
-for case in sys.argv[2:] or ["logs", "recipients", "compaction", "tables"]:
+for case in sys.argv[2:] or ["logs", "recipients", "compaction", "tables", "iterators"]:
     globals()[case]()
 finish("indirect access")

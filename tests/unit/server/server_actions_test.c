@@ -13,6 +13,7 @@
 #include "proto/frame.h"
 #include "server/access/action_spelling.h"
 #include "server/access/actions.h"
+#include "server/policy/policy_resources.h"
 #include "server/aws/aws_model.h"
 #include "sluice.pb-c.h"
 
@@ -197,6 +198,33 @@ static void test_ineffective_restrictions_are_refused(void **state)
         {"Allow", "Action", "kafka-cluster:*", "NotResource", topic, NULL},
         {"Allow", "NotAction", "kafka-cluster:DeleteTopic", "Resource", topic, NULL},
         {"Deny", "Action", "*", "NotResource", topic, NULL},
+        {"Deny", "Action", "*", "Resource", "arn:aws:kinesis:::stream/a", "no resource"},
+        {"Deny", "Action", "*", "Resource", "arn:aws:kinesis:*::stream/a", "no resource"},
+        {"Deny", "Action", "*", "Resource", "arn:aws:kinesis::*:stream/a", "no resource"},
+        {"Deny", "Action", "*", "Resource", "arn:aws:kinesis:*:*:streams/a", "no resource"},
+        {"Deny", "Action", "*", "Resource", "arn:aws:kinesis:*:*:Stream/a", "no resource"},
+        {"Deny", "Action", "*", "Resource", "arn:aws:kinesis:*:*:stream:a", "no resource"},
+        {"Deny", "Action", "*", "Resource", "arn:aws:kinesis:*:*:a", "no resource"},
+        {"Deny", "Action", "*", "Resource", "arn:aws:kinesis:*:*:stream", "no resource"},
+        {"Deny", "Action", "*", "Resource", "arn:aws:kinesis:*:*:stream/a ", "no resource"},
+        {"Deny", "Action", "*", "Resource", "arn:aws:kinesys:*:*:stream/a", "no resource"},
+        {"Deny", "Action", "*", "Resource", "arn:aws:lambda:*:*:function/a", "no resource"},
+        {"Deny", "Action", "*", "Resource", "arn:aws:logs:*:*:loggroup:a", "no resource"},
+        {"Deny", "Action", "*", "Resource", "arn:aws:kinesis:*:*:*", NULL},
+        {"Deny", "Action", "*", "Resource", "arn:aws:kinesis:*", NULL},
+        {"Deny", "Action", "*", "Resource", "arn:aws:kinesis:*:*:stream*", NULL},
+        {"Deny", "Action", "*", "Resource", "arn:aws:kinesis:*:*:strea*", NULL},
+        {"Deny", "Action", "*", "Resource", "arn:aws:kinesi*:*:*:stream/a", NULL},
+        {"Deny", "Action", "*", "Resource", "arn:aws:kinesis:*:*:stream/a/consumer/b:*", NULL},
+        {"Deny", "Action", "*", "Resource", "arn:aws:kinesisvideo:*:*:stream/a", NULL},
+        {"Deny", "Action", "*", "Resource", "arn:aws:dynamodb::*:global-table/a", NULL},
+        {"Deny", "Action", "*", "Resource", "arn:aws:logs:*:log-group:a", NULL},
+        {"Deny", "Action", "*", "Resource", "arn:aws:kms:*:*:alias/a", NULL},
+        {"Deny", "Action", "*", "Resource", "arn:aws:dms:*:*:key/a", NULL},
+        {"Deny", "Action", "*", "Resource", "arn:aws:s3:::a", NULL},
+        {"Allow", "Action", "*", "NotResource", "arn:aws:kinesis:*:*:a", "this NotResource"},
+        {"Allow", "Action", "*", "Resource", "arn:aws:kinesis:*:*:a", NULL},
+        {"Deny", "Action", "*", "NotResource", "arn:aws:kinesis:*:*:a", NULL},
     };
     for (size_t i = 0; i < 2 * ARRAY_LEN(cases); i++) {
         const __typeof__(cases[0]) *c = &cases[i / 2];
@@ -213,6 +241,29 @@ static void test_ineffective_restrictions_are_refused(void **state)
     }
 }
 
+static void test_a_streams_policy_must_deny_on_that_stream(void **state)
+{
+    (void)state;
+    static const char *const right[] = {"orders", "ord*", "*", "order?", "orders/consumer/a:1",
+                                        "orders/*"};
+    static const char *const wrong[] = {"order", "orders2", "x*", "order/consumer/*"};
+    for (size_t i = 0; i < ARRAY_LEN(right) + ARRAY_LEN(wrong); i++) {
+        bool is_right = i < ARRAY_LEN(right);
+        char document[512], err[ERR_MAX] = "";
+        snprintf(document, sizeof document,
+                 "{\"Statement\": {\"Effect\": \"Deny\", \"Principal\": \"*\", \"Action\": \"*\","
+                 "\"Resource\": [\"arn:aws:kinesis:*:*:stream/%s\","
+                 "\"arn:aws:kinesis:*:*:stream/other\"]}}",
+                 is_right ? right[i] : wrong[i - ARRAY_LEN(right)]);
+        struct policy *p = action_spelling_parse(document, POLICY_OF_RESOURCE, "aws", true, err);
+        assert_non_null(p);
+        if (policy_check_stream_name(p, "orders", err) != is_right) {
+            fail_msg("%s: %s", document, err);
+        }
+        policy_free(p);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -222,6 +273,7 @@ int main(void)
         cmocka_unit_test(test_misspelled_actions_get_a_warning),
         cmocka_unit_test(test_all_modeled_operations_are_known_actions),
         cmocka_unit_test(test_ineffective_restrictions_are_refused),
+        cmocka_unit_test(test_a_streams_policy_must_deny_on_that_stream),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
