@@ -14,6 +14,7 @@
 #include "proto/hello_proof.h"
 #include "proto/base.h"
 #include "proto/job.h"
+#include "proto/jobs/delivery_mode.h"
 #include "proto/jobs/descriptor.h"
 #include "proto/version.h"
 
@@ -88,6 +89,25 @@ void worker_open(struct worker *w, const struct worker_settings *s)
     }
 }
 
+static void catalog_add_appending(struct job_catalog *c, const Sluice__JobInfo *job)
+{
+    if (job->delivery == NULL || job->stream[0] != '\0' ||
+        !delivery_appends_unasked(job->delivery)) {
+        return;
+    }
+    c->appending = xrealloc(c->appending, (c->n_appending + 1) * sizeof *c->appending);
+    struct appending_delivery *d = &c->appending[c->n_appending++];
+    snprintf(d->account, sizeof d->account, "%s", job->account);
+    snprintf(d->name, sizeof d->name, "%s", job->name);
+    d->can_mirror = delivery_can_mirror(job->delivery);
+}
+
+static void catalog_free(struct job_catalog *c)
+{
+    free(c->specs);
+    free(c->appending);
+}
+
 /* Adds the jobs of one page that are to run. Older nodes send no shard counts, and every worker
  * then runs every job. Every worker also has all functions, because any of them may call one. */
 static void catalog_add_page(struct job_catalog *c, const Sluice__JobListReply *r)
@@ -99,6 +119,7 @@ static void catalog_add_page(struct job_catalog *c, const Sluice__JobListReply *
         for (size_t k = 0; k < ARRAY_LEN(kinds); k++) {
             kind = kinds[k]->kind == i->kind ? kinds[k] : kind;
         }
+        catalog_add_appending(c, i);
         if (kind == NULL || i->paused || job_has_ended(i) || !i->ready || i->id.len != 16) {
             continue;
         }
@@ -186,7 +207,7 @@ void worker_sync_jobs(struct worker *w, struct sluice *s)
     }
     w->list_error = code;
     if (!connected || unchanged) {
-        free(next.specs);
+        catalog_free(&next);
         return;
     }
     if (next.map_version < w->catalog.map_version) {
@@ -196,7 +217,7 @@ void worker_sync_jobs(struct worker *w, struct sluice *s)
     }
     w->older_lists = 0;
     pthread_mutex_lock(&w->lock);
-    free(w->catalog.specs);
+    catalog_free(&w->catalog);
     w->catalog = next;
     atomic_fetch_add(&w->changes, 1);
     pthread_mutex_unlock(&w->lock);
@@ -217,6 +238,6 @@ void worker_close(struct worker *w)
     functions_close();
     aws_credentials_close(w->s3_role.credentials);
     placement_free(&w->placement);
-    free(w->catalog.specs);
+    catalog_free(&w->catalog);
     pthread_mutex_destroy(&w->lock);
 }

@@ -44,9 +44,17 @@ struct job_spec {
     struct tenant_key tenant;
 };
 
+/* A delivery of direct puts, running or not, for which delivery_appends_unasked() holds. */
+struct appending_delivery {
+    char account[16], name[72];
+    bool can_mirror;
+};
+
 struct job_catalog {
     struct job_spec *specs; /* sorted by job_spec_compare() */
     size_t n;
+    struct appending_delivery *appending;
+    size_t n_appending;
     uint64_t map_version;        /* 0: no list has been received yet */
     uint64_t newest_map_version; /* of any page of the list */
     bool shared_connections;

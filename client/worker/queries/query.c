@@ -281,8 +281,7 @@ void query_run_free(struct query_run *q)
     strbuf_free(&q->error_stream.pumps);
     query_sources_close(q->sources);
     free(q->changelogs);
-    free(q->delivery_modes.names);
-    pthread_mutex_destroy(&q->delivery_modes.lock);
+    free(q->updated_deliveries);
     free(q->described);
     free(q->names);
     free(q->streams);
@@ -451,8 +450,7 @@ struct query_run *query_run_new(struct job *j, const Sluice__JobInfo *job, const
     q->names = xstrdup("");
     q->streams = xstrdup("");
     q->changelogs = xstrdup("");
-    q->delivery_modes.names = xstrdup("");
-    pthread_mutex_init(&q->delivery_modes.lock, NULL);
+    q->updated_deliveries = xstrdup("");
     pthread_mutex_init(&q->lock, NULL);
     pthread_mutex_init(&q->users_lock, NULL);
     snprintf(q->hidden, sizeof q->hidden, "%.80s", job_records_name(job_application(j)).text);

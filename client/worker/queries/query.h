@@ -45,14 +45,6 @@ enum {
 struct query_tables;
 struct query_update;
 
-/* See delivery_modes.h. */
-struct query_delivery_modes {
-    char *names;          /* comma-separated: the deliveries that get updating results */
-    pthread_mutex_t lock; /* protects the following; held during a request */
-    uint64_t due_ms;
-    char reason[ERR_MAX]; /* for which the query is stuck, or "" */
-};
-
 struct query_run {
     struct job *job;
     const Sluice__Query *query; /* points to `settings` */
@@ -79,7 +71,7 @@ struct query_run {
     uint64_t deliveries; /* a bit for each of the engine's targets that is a delivery */
     int errors;          /* the transformation's target number for the error stream; -1: none */
     struct error_stream error_stream;
-    struct query_delivery_modes delivery_modes;
+    char *updated_deliveries;      /* comma-separated: those that get updating results */
     atomic_bool has_letter_stream; /* the automatic dead-letter stream is known to exist */
     char *names;
     char *streams;    /* comma-separated names of the streams that the query reads */

@@ -50,7 +50,7 @@ bool query_parse_targets(struct query_run *q, char *text, char err[ERR_MAX])
                 query_names_add(&q->changelogs, line + 10);
             }
             if (strncmp(line, "updates ", 8) == 0) {
-                query_names_add(&q->delivery_modes.names, line + 8);
+                query_names_add(&q->updated_deliveries, line + 8);
             }
             if (strncmp(line, "pump ", 5) == 0) {
                 error_stream_add_pump(&q->error_stream, line + 5);
