@@ -451,9 +451,10 @@ static bool continue_edit(struct engine_call *call, const struct wire_head *h)
         engine_edit_save_results(s->edit, on_state_piece, r);
         return true;
     }
+    const struct engine_sink failures = {.output = on_output, .user = r};
     if (h->kind == WIRE_EDIT_BEGIN) {
         bool ok = r->body.len == s->query->n_inputs * sizeof(uint64_t)
-                      ? engine_edit_begin(s->edit, (const void *)r->body.data, call->err)
+                      ? engine_edit_begin(s->edit, (const void *)r->body.data, &failures, call->err)
                       : err_fail(call->err, "the request does not match its header");
         r->reply_head.a = engine_edit_get_first_ms(s->edit);
         r->reply_head.b = engine_edit_get_retried_inputs(s->edit);
@@ -466,7 +467,6 @@ static bool continue_edit(struct engine_call *call, const struct wire_head *h)
         return true;
     }
     struct engine_counts counts;
-    const struct engine_sink failures = {.output = on_output, .user = r};
     bool ok = engine_edit_end(s->edit, &failures, &counts, call->err);
     r->reply_head.b = counts.late;
     r->reply_head.c = counts.failed;

@@ -202,7 +202,7 @@ static void take_output(void *user, const struct engine_output *o)
         out_u32(&x->blocks, o->data_len);
         out_append(&x->blocks, o->data, o->data_len);
     } else if ((o->target == ENGINE_REJECTED || o->target == ENGINE_ERRORS) &&
-               x->failures != NULL) {
+               x->running->engine == x->next && x->failures != NULL) {
         struct engine_output failure = *o;
         failure.record = SIZE_MAX;
         x->failures->output(x->failures->user, &failure);
@@ -268,7 +268,7 @@ bool engine_edit_run(struct engine_edit *x, struct engine_task *t, const struct 
     x->routes = t->engine == x->next;
     struct engine_input remaining = *in;
     struct engine_record *records = edit_omit_rejected(x, t, &remaining);
-    x->failures = x->routes ? failures : NULL;
+    x->failures = failures;
     bool ok = run_task(x, t, &remaining, err) && deliver_blocks(x, t->engine, err);
     x->failures = NULL;
     free(records);
@@ -365,9 +365,11 @@ static bool would_shrink_expired_keys(const struct engine_edit *x, size_t i)
            spec->lifetime_us != OPERATOR_UNBOUNDED;
 }
 
-bool engine_edit_begin(struct engine_edit *x, const uint64_t *horizons_ms, char err[ERR_MAX])
+bool engine_edit_begin(struct engine_edit *x, const uint64_t *horizons_ms,
+                       const struct engine_sink *failures, char err[ERR_MAX])
 {
     bool ok = true;
+    x->failures = failures;
     x->horizons_ms = horizons_ms;
     edit_plan_repairs(x);
     for (uint32_t i = 0; i < x->next->partitions && ok; i++) {
@@ -387,6 +389,7 @@ bool engine_edit_begin(struct engine_edit *x, const uint64_t *horizons_ms, char 
         }
     }
     x->horizons_ms = NULL;
+    x->failures = NULL;
     return ok;
 }
 

@@ -56,8 +56,10 @@ void engine_edit_remove_task(struct engine_edit *x, const struct engine_task *t)
  * `failures` gets the new version's ENGINE_REJECTED and ENGINE_ERRORS, without an input record. */
 bool engine_edit_run(struct engine_edit *x, struct engine_task *t, const struct engine_input *in,
                      const struct engine_sink *failures, char err[ERR_MAX]);
-/* `horizons_ms` has a time for each of Query.inputs, before which records may have expired. */
-bool engine_edit_begin(struct engine_edit *x, const uint64_t *horizons_ms, char err[ERR_MAX]);
+/* `horizons_ms` has a time for each of Query.inputs, before which records may have expired.
+ * `failures` is as in engine_edit_run(). */
+bool engine_edit_begin(struct engine_edit *x, const uint64_t *horizons_ms,
+                       const struct engine_sink *failures, char err[ERR_MAX]);
 /* Returns a time before which step 3 needs no records. It is 0 unless only windows are filled. */
 uint64_t engine_edit_get_first_ms(const struct engine_edit *x);
 /* Returns a bit for each of Query.inputs whose failed records step 3 adds to the results. */

@@ -48,7 +48,8 @@
  * WIRE_EDIT_SNAPSHOT  Request and reply are like those of WIRE_EDIT, for the version of a snapshot:
  *               see engine_edit_set_snapshot(). An empty body means that there is none.
  * WIRE_EDIT_BEGIN  The body has a uint64_t for each of Query.inputs: see engine_edit_begin().
- *                  The reply has a: engine_edit_get_first_ms(), b: the retried inputs.
+ *                  The reply has a: engine_edit_get_first_ms(), b: the retried inputs,
+ *                  and failures as the outputs of WIRE_RUN.
  * WIRE_EDIT_END    The reply has b: late, c: failed, and failures as the outputs of WIRE_RUN.
  * WIRE_EDIT_INCOMPLETE  a and the body are passed to engine_edit_list_incomplete(). The reply
  *               has the names in double quotes, separated by ", ", and in a, a bit for each input
@@ -58,9 +59,9 @@
  * A reply has the request's kind, or WIRE_FAILED with the reason as its body. The worker assigns
  * the task numbers.
  *
- * If a WIRE_RUN or WIRE_SAVE has the flag WIRE_STREAMED, its reply may be several messages, each
- * with its own n. All but the last have the flag WIRE_MORE, and a to d are only set in the last.
- * That may be a WIRE_FAILED, which makes the earlier ones invalid. */
+ * If a WIRE_SAVE or a request with outputs has the flag WIRE_STREAMED, its reply may be several
+ * messages, each with its own n. All but the last have the flag WIRE_MORE, and a to d are only set
+ * in the last. That may be a WIRE_FAILED, which makes the earlier ones invalid. */
 #ifndef SLUICE_QUERY_WIRE_H
 #define SLUICE_QUERY_WIRE_H
 

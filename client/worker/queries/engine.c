@@ -545,29 +545,38 @@ char *query_edit_restore(struct query_engine *e, const struct query_edit_options
     return lines;
 }
 
-bool query_edit_begin(struct query_engine *e, const uint64_t *horizons_ms,
-                      struct query_edit_needs *out, char err[ERR_MAX])
+/* Makes a whole call whose reply has outputs. */
+static bool call_for_outputs(struct query_engine *e, struct wire_head head, const void *body,
+                             struct query_reply *out, char err[ERR_MAX])
 {
-    struct wire_head head = {.kind = WIRE_EDIT_BEGIN,
-                             .len = e->o.query->n_inputs * sizeof *horizons_ms};
-    bool ok = call_engine(e, NULL, &head, horizons_ms, err);
-    *out = (struct query_edit_needs){.first_ms = head.a, .retried_inputs = head.b};
+    struct query_call call;
+    *out = (struct query_reply){.body = NULL};
+    head.flags = WIRE_STREAMED;
+    if (!task_begin(e, NULL, &call, err)) {
+        return false;
+    }
+    bool ok = query_pipe_begin_request(&call, &head) && query_pipe_put(&call, body, head.len) &&
+              read_outputs(&call, head.kind, out, err);
+    return finish_call(&call, ok, err);
+}
+
+bool query_edit_begin(struct query_engine *e, const uint64_t *horizons_ms,
+                      struct query_edit_needs *out, struct query_reply *failures, char err[ERR_MAX])
+{
+    const struct wire_head head = {.kind = WIRE_EDIT_BEGIN,
+                                   .len = e->o.query->n_inputs * sizeof *horizons_ms};
+    bool ok = call_for_outputs(e, head, horizons_ms, failures, err);
+    out->first_ms = failures->head.a;
+    out->retried_inputs = failures->head.b;
     return ok;
 }
 
 bool query_edit_end(struct query_engine *e, uint64_t *rejected, struct query_reply *failures,
                     char err[ERR_MAX])
 {
-    struct wire_head head = {.kind = WIRE_EDIT_END};
-    struct query_call call;
-    *failures = (struct query_reply){.body = NULL};
-    if (!task_begin(e, NULL, &call, err)) {
-        return false;
-    }
-    bool ok =
-        query_pipe_begin_request(&call, &head) && read_outputs(&call, head.kind, failures, err);
+    bool ok = call_for_outputs(e, (struct wire_head){.kind = WIRE_EDIT_END}, NULL, failures, err);
     *rejected = failures->head.b + failures->head.c;
-    return finish_call(&call, ok, err);
+    return ok;
 }
 
 char *query_edit_list_incomplete(struct query_engine *e, const char *previous, uint64_t *inputs,

@@ -143,12 +143,13 @@ char *query_edit_open(struct query_engine *e, const struct query_edit_options *o
  * Returns like query_edit_open(). */
 char *query_edit_restore(struct query_engine *e, const struct query_edit_options *o,
                          struct wire_edit *summary, char err[ERR_MAX]);
-/* `horizons_ms` has a time for each of the query's inputs. */
 struct query_edit_needs { /* the reply to WIRE_EDIT_BEGIN */
     uint64_t first_ms, retried_inputs;
 };
+/* `horizons_ms` has a time for each of the query's inputs. `failures` is as in query_edit_end(). */
 bool query_edit_begin(struct query_engine *e, const uint64_t *horizons_ms,
-                      struct query_edit_needs *out, char err[ERR_MAX]);
+                      struct query_edit_needs *out, struct query_reply *failures,
+                      char err[ERR_MAX]);
 /* Sets *rejected to the number of late and failed records. `failures` gets those of this call, and
  * is freed with query_reply_free(). */
 bool query_edit_end(struct query_engine *e, uint64_t *rejected, struct query_reply *failures,

@@ -216,13 +216,15 @@ static bool convert_partitions(struct rebuild_attempt *a)
         ok = (b->update->edit.tables >> i % 64 & 1) == 0 || pass_table(a, i);
     }
     const uint64_t *horizons = a->history != NULL ? history_get_horizons(a->history) : no_horizons;
-    ok = ok && check_engine(b, query_edit_begin(engine, horizons, &b->needs, b->err)) &&
+    struct query_reply failures;
+    ok = ok &&
+         finish_reply(b, query_edit_begin(engine, horizons, &b->needs, &failures, b->err),
+                      &failures) &&
          (a->history == NULL || history_skip_until(a->history, b->needs.first_ms));
     for (uint32_t i = a->first; i < a->end; i++) {
         query_task_close(engine, &a->previous[i]);
         query_task_close(engine, &a->snapshot[i]);
     }
-    struct query_reply failures;
     ok = ok && (a->history == NULL || history_replay(a->history)) &&
          finish_reply(b, query_edit_end(engine, &a->rejected, &failures, b->err), &failures);
     for (uint32_t i = a->first; i < a->end && ok; i++) {

@@ -156,6 +156,43 @@ def rebuilds_replace_the_failures():
     equal("a replay omits the deleted stream's records", values, ["7", "400", "400"])
 
 
+def a_kept_sum_fails_in_a_rebuild():
+    """The rebuild reads no record, and lists the kept state when it begins."""
+    create_stream("loads", "v INTEGER", ("--shards", "1"))
+    view = "CREATE OR REPLACE MATERIALIZED VIEW load AS SELECT sum(v)::{} AS n FROM loads"
+    sluice("sql", view.format("INT"))
+    put("loads", [{"v": 300}], ONE_KEY)
+    await_select("FROM load", [(300,)])
+    sluice("sql", view.format("TINYINT"))
+    check("the row is counted", until(12, lambda: lacks("load", 1) in select("FROM load")[1]))
+    codes = [letter["error_code"] for letter in letters("load")]
+    equal("the row is a dead letter", codes, ["Query.RowRejected"])
+    check("and is deleted", until(12, lambda: not sluice("get", "load").splitlines()[-1]))
+
+
+def no_owner_feeds_updates_to_an_appending_delivery():
+    """This owner may not describe the delivery."""
+    create_stream("clicks", "k INTEGER", ("--shards", "1"))
+    sluice(*"connection create search --kind opensearch --address http://127.0.0.1:1".split())
+    sluice(*"delivery create counts --to opensearch:counts --connection search".split())
+    sluice("delivery", "pause", "counts")
+    owner = sluice.add_user(
+        "analyst",
+        ("Allow", ["kinesisanalytics:*", "firehose:PutRecord*"], "*"),
+        ("Allow", [*READS, "kinesis:ListShards"], STREAM + "clicks"),
+    )
+    check_refused("firehose:DescribeDeliveryStream", "delivery", "describe", "counts", user=owner)
+    query = "INSERT INTO delivery.counts SELECT k, count(*) AS n FROM clicks GROUP BY k"
+    sluice("query", "create", "counts", query, user=owner)
+    put("clicks", [{"k": 1}], ONE_KEY)
+    stops = until(12, lambda: "only appends" in describe("counts")["reason"])
+    check("the query stops", stops, describe("counts"))
+    equal("before its first result", describe("counts")["records_out"], 0)
+    sluice("delivery", "update", "counts", "--mode", "append")
+    continues = until(20, lambda: describe("counts")["records_out"] > 0)
+    check("the advice continues it", continues, describe("counts"))
+
+
 def only_readers_of_the_sources_read_them():
     for name in "secret", "public", "out":
         create_stream(name, "n INTEGER", ("--shards", "1"))
@@ -293,6 +330,8 @@ if __name__ == "__main__":
             [
                 late_rows_are_kept_and_reported,
                 rebuilds_replace_the_failures,
+                a_kept_sum_fails_in_a_rebuild,
+                no_owner_feeds_updates_to_an_appending_delivery,
                 only_readers_of_the_sources_read_them,
                 delays_are_stated,
                 no_job_writes_to_a_view,
