@@ -10,6 +10,7 @@
 #include "proto/error.h"
 #include "server/shard/shard_entry.h"
 #include "server/state/map/map_compaction.h"
+#include "server/state/map/map_origins.h"
 #include "server/state/map/map_partitions.h"
 #include "server/state/reshard_plan.h"
 #include "server/state/restore/restore_image.h"
@@ -112,6 +113,34 @@ static void golden_entries_give_the_golden_state(void **state)
     size_t len = golden_read("controller_stream_topic", bytes, sizeof bytes);
     machine_stream_encode(w.stream, &out);
     assert_memory_equal(out.data + out.len - len, bytes, len);
+    out_free(&out);
+    close_world(&w);
+}
+
+static void origins_are_stored_as_in_the_golden_file(void **state)
+{
+    (void)state;
+    struct partition_world w;
+    uint8_t golden[GOLDEN_MAX], key[16];
+    char name[NAME_MAX_LEN + 1];
+    struct out_buffer out = {0};
+    size_t len = golden_read("controller_stream_origins", golden, sizeof golden);
+    open_golden(&w);
+    machine_stream_encode(w.stream, &out);
+    struct map_stream *s = machine_stream_decode(out.data, out.len);
+    assert_true(map_origins_add(&s->configs, ORIGIN_KEYS, "00010203-0405-0607-0809-0a0b0c0d0e0f"));
+    assert_true(map_origins_add(&s->configs, ORIGIN_NAMES, "orders"));
+    assert_true(map_origins_add(&s->configs, ORIGIN_NAMES, "orders-old orders"));
+    out.len = 0;
+    machine_stream_encode(s, &out);
+    machine_stream_free(s);
+    assert_non_null(memmem(out.data, out.len, golden, len));
+
+    s = machine_stream_decode(out.data, out.len);
+    assert_true(map_origins_get_name(s, 1, name));
+    assert_string_equal(name, "orders-old");
+    assert_true(map_origins_get_key(s, 0, key) && key[1] == 1 && key[15] == 15);
+    machine_stream_free(s);
     out_free(&out);
     close_world(&w);
 }
@@ -577,6 +606,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(golden_entries_give_the_golden_state),
+        cmocka_unit_test(origins_are_stored_as_in_the_golden_file),
         cmocka_unit_test(shard_settings_have_an_exact_retention),
         cmocka_unit_test(a_refused_change_changes_nothing),
         cmocka_unit_test(no_retention_applies_to_a_compacted_stream),
