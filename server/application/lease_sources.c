@@ -7,6 +7,7 @@
 #include "proto/base.h"
 #include "proto/internal_stream.h"
 #include "proto/job.h"
+#include "proto/jobs/cluster_restore.h"
 #include "proto/jobs/delivery_mode.h"
 #include "proto/jobs/resync_advice.h"
 #include "proto/message.h"
@@ -195,11 +196,15 @@ static source_loss find_shard_loss(const struct leases *t, const struct applicat
 static bool may_be_ahead_of_cluster(const struct leases *t, const struct map_stream *s)
 {
     const Sluice__JobInfo *job = t->sources.job;
+    if (job->delivery == NULL ||
+        (delivery_checks_restores(job->delivery) && t->map->level >= FEATURE_LEVEL_JOB_DEFAULTS)) {
+        return false;
+    }
     bool was_restored = false;
     for (const struct map_shard *m = s->shards; m < s->shards + s->n_shards; m++) {
         was_restored |= m->origin.with_cluster && m->ended_ms > job->created_ms;
     }
-    return was_restored && job->delivery != NULL && t->run <= leases_get_restore_counter(t);
+    return was_restored && t->run <= leases_get_restore_counter(t);
 }
 
 /* ---- checks ---- */

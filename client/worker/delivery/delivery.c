@@ -7,6 +7,7 @@
 #include "client/consumer/consumer_host.h"
 #include "client/worker/clock.h"
 #include "client/worker/delivery/repair.h"
+#include "client/worker/delivery/restore_check.h"
 #include "client/worker/delivery/shard/monitor.h"
 #include "client/worker/delivery/shard/shard.h"
 #include "client/worker/delivery/source_changes.h"
@@ -51,6 +52,7 @@ struct delivery_job {
     uint64_t columns_ms;
     struct upkeep upkeep;
     struct delivery_repair repair;
+    struct restore_check restore;
     pthread_mutex_t lock; /* protects the following */
     /* The sinks are closed while no shard has records, which frees connections and processes. */
     unsigned sink_users;
@@ -278,6 +280,7 @@ static bool check_source(struct delivery_lease *h, const struct sluice_consumer_
                                        .empty = can_resync(r) ? empty_destination : NULL};
     char err[ERR_MAX];
     if (delivery_check_mode(r->job, r->task->job, err) &&
+        restore_check_run(&r->restore, &r->delivery, h->consumer, err) &&
         (r->watch == NULL || (source_cursor_begin(&h->cursor, r->watch, &start, err) &&
                               source_cursor_check_gaps(&h->cursor, records, err)))) {
         return true;
@@ -423,7 +426,8 @@ static int process_records(struct sluice_consumer_shard *s,
 {
     struct delivery_lease *h = s->state;
     struct delivery_shard *shard = h->shard;
-    if ((records->n > 0 && !shard_acquire_sinks(h)) || !check_source(h, records)) {
+    bool needs_sinks = records->n > 0 || restore_check_is_due(&h->running->restore, s);
+    if ((needs_sinks && !shard_acquire_sinks(h)) || !check_source(h, records)) {
         return SLUICE_CONSUMER_AGAIN;
     }
     /* the shard's creation time is known once records have arrived */
@@ -567,6 +571,7 @@ static void delivery_close(void *running)
     pthread_mutex_destroy(&r->lock);
     upkeep_deinit(&r->upkeep);
     repair_deinit(&r->repair);
+    restore_check_deinit(&r->restore);
     free(r->delivery.monitor);
     source_watch_close(r->watch);
     json_decref(r->columns);
@@ -637,6 +642,7 @@ static void *delivery_start(struct job *j, const Sluice__JobTaskReply *task, cha
     const struct sink *sink = sink_find(m->to);
     upkeep_init(&r->upkeep, j, sink != NULL && sink->poll != NULL);
     repair_init(&r->repair, j, task->job, sink);
+    restore_check_init(&r->restore, j, task->job);
     r->delivery = (struct delivery){
         .job = task->job->name,
         .stream = r->source,

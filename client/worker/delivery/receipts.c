@@ -29,6 +29,12 @@ static bool report_unavailable(char err[ERR_MAX])
 
 /* ---- loading ---- */
 
+void receipts_add(struct receipts *r, const struct receipt *one)
+{
+    r->v = xrealloc(r->v, (r->n + 1) * sizeof *r->v);
+    r->v[r->n++] = *one;
+}
+
 static void add_item(struct receipts *r, const char *key, const char *text, uint64_t version)
 {
     char *at;
@@ -41,6 +47,10 @@ static void add_item(struct receipts *r, const char *key, const char *text, uint
         r->stopped_run = first;
         return;
     }
+    if (strcmp(key, RECEIPTS_RESTORE_KEY) == 0) {
+        r->checked_restore = first;
+        return;
+    }
     struct receipt one = {.shard = (uint32_t)strtoul(key + JOB_ITEM_PREFIX_LEN, NULL, 16),
                           .created_s = first,
                           .version = version};
@@ -49,8 +59,7 @@ static void add_item(struct receipts *r, const char *key, const char *text, uint
     one.committed.upto.sub = (uint32_t)strtoul(at, &at, 10);
     progress_parse_run(at, &one.committed);
     if (one.committed.run == r->run && r->run != 0) {
-        r->v = xrealloc(r->v, (r->n + 1) * sizeof *r->v);
-        r->v[r->n++] = one;
+        receipts_add(r, &one);
     }
 }
 

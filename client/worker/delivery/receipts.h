@@ -5,6 +5,8 @@
  *
  *   "j/d/" | the shard, as 8 hex digits   CREATED DESTINATION OFFSET SUB/RUN/FROM/TIME
  *   "j/d/emptied", "j/d/stopped"          a run; see struct receipts
+ *   "j/d/restore"                         see restore_check.h
+ *   "j/d/numbers"                         see http/index_probe.c
  *   "j/d/index"                           see http/index_empty.c
  *
  * The functions block. Those that return false fill `err`. */
@@ -16,6 +18,7 @@
 
 #define RECEIPTS_EMPTIED_KEY JOB_RECEIPT_PREFIX "emptied"
 #define RECEIPTS_STOPPED_KEY JOB_RECEIPT_PREFIX "stopped"
+#define RECEIPTS_RESTORE_KEY JOB_RECEIPT_PREFIX "restore"
 
 struct receipt {
     uint32_t shard;
@@ -39,12 +42,14 @@ struct receipts {
     /* The last run that stopped, because the stream no longer had what the table lost. A reset then
      * skips the records that the table has. */
     uint64_t stopped_run;
+    uint64_t checked_restore; /* the last restore of the cluster that the table agrees with */
 };
 
 bool receipts_load_all(struct receipts *r, char err[ERR_MAX]);
 /* Loads the shard's receipt: a database that has that commit has the earlier ones of its parents.
  * Loads all receipts if the shard has none. */
 bool receipts_load_shard(struct receipts *r, uint32_t shard, uint64_t created_s, char err[ERR_MAX]);
+void receipts_add(struct receipts *r, const struct receipt *one);
 void receipts_free(struct receipts *r);
 
 /* Returns true if the marker lacks a commit that `committed` includes. No I/O. */
@@ -68,7 +73,7 @@ bool receipt_save_batch(struct job *j, uint32_t destination, const struct sink_b
                         const struct delivery_progress *marker, char err[ERR_MAX]);
 /* Stores a receipt. With `if_unchanged`, does nothing if its item has another version by now. */
 bool receipt_save(struct job *j, const struct receipt *r, bool if_unchanged, char err[ERR_MAX]);
-/* Stores a run under one of the keys above. */
+/* Stores a run, or the number of a restore, under one of the keys above. */
 bool receipts_save_run(struct job *j, const char *key, uint64_t run, char err[ERR_MAX]);
 /* Limits the number of receipts, by removing some whose records arrived before `expired_ms`. */
 void receipts_prune(const struct receipts *r, uint64_t expired_ms);

@@ -127,7 +127,7 @@ struct sink_batch {
     bool is_full;
     /* Not NULL if the batch repeats lost commits (repair.h). The sink advances its `found`. */
     struct receipt *repaired;
-    bool needs_repair;           /* output of the sink: a marker is behind its receipt */
+    bool needs_repair;           /* output of the sink: the destination has lost writes */
     struct omissions *omissions; /* of the whole batch; may be NULL */
     /* Allocates memory in the batch's arena, valid until the batch is done. */
     void *(*alloc_memory)(struct sink_batch *b, size_t bytes);
@@ -163,6 +163,8 @@ enum sink_test_result {
 };
 enum { SINK_TEST_TIMEOUT_MS = 5000 }; /* for each request of a test */
 
+enum sink_check { SINK_HAS_WRITES, SINK_WRITES_UNKNOWN, SINK_LACKS_WRITES };
+
 /* The size at which a batch must end to fit one request. 0: no limit. */
 struct sink_request_limit {
     size_t records, bytes;
@@ -186,6 +188,13 @@ struct sink {
     /* Only for sinks that store receipts. Compares each with its marker. `b` has no records. */
     bool (*compare_receipts)(void *sink, const struct sink_batch *b, struct receipts *all,
                              char err[ERR_MAX]);
+    /* Only for sinks that can detect lost writes, but not identify them. Fills `err` unless it
+     * returns SINK_HAS_WRITES. `b` has no records. */
+    enum sink_check (*check_writes)(void *sink, const struct sink_batch *b, char err[ERR_MAX]);
+    /* Only if delivery_checks_restores(). Adds each marker to `out`, as a receipt's `committed`.
+     * b->planned_ms is the job's creation time; a later job of its name has the run UINT64_MAX. */
+    bool (*list_markers)(void *sink, const struct sink_batch *b, struct receipts *out,
+                         char err[ERR_MAX]);
     /* Only for sinks that have work between batches. `b` has no records. Fills `err` if the
      * delivery is stuck, and sets b->retry_after_ms to the time until the next call. Sets
      * b->is_pending if written records need a further call. With `is_last`, the sink completes

@@ -29,6 +29,7 @@ static struct test_world {
     struct shard_origin origin;
     struct shard_recovery recovery;
     bool is_mirror, is_stateless; /* otherwise the job is a query with state */
+    bool has_markers;             /* the mirror writes to PostgreSQL */
     const char *recovered;        /* a stream besides the source that may have lost records */
     uint64_t created_ms, acknowledged_ms;
     struct lease_write items[WRITES_MAX];
@@ -56,8 +57,11 @@ static void add_job(struct cluster_map *m)
     job.n_source_ids = w.recorded_id != 0;
     Sluice__Delivery delivery = SLUICE__DELIVERY__INIT;
     Sluice__DeliveryIndex index = SLUICE__DELIVERY_INDEX__INIT;
+    Sluice__DeliveryTable table = SLUICE__DELIVERY_TABLE__INIT;
     if (w.is_mirror) {
-        delivery.to = SLUICE__CONNECTION__KIND__OPENSEARCH;
+        delivery.to = w.has_markers ? SLUICE__CONNECTION__KIND__POSTGRES
+                                    : SLUICE__CONNECTION__KIND__OPENSEARCH;
+        delivery.table = &table;
         delivery.index = &index;
         delivery.mode = SLUICE__DELIVERY__MODE__MIRROR;
         job.kind = SLUICE__JOB_KIND__DELIVERY;
@@ -328,6 +332,19 @@ static void test_a_restore_of_the_cluster_stops_a_mirror_until_a_reset(void **st
     expect_progress();
 }
 
+static void test_workers_check_a_mirror_with_markers_from_level_19(void **state)
+{
+    tear_down(state);
+    w = (struct test_world){
+        .level = FEATURE_LEVEL_JOB_DEFAULTS - 1, .is_mirror = true, .has_markers = true};
+    w.leases = leases_new(ACCOUNT, w.now_ms);
+    restore_cluster();
+    expect_stop("the cluster was restored");
+    w.level = FEATURE_LEVEL_JOB_DEFAULTS;
+    apply_map();
+    expect_progress();
+}
+
 /* The backup has the mirror, but none of its leases. */
 static void test_a_mirror_that_began_after_the_backup_stops(void **state)
 {
@@ -402,6 +419,7 @@ int main(void)
         CASE(test_a_holder_that_has_vanished_stops),
         CASE(test_a_restore_of_the_cluster_stops_no_query),
         CASE(test_a_restore_of_the_cluster_stops_a_mirror_until_a_reset),
+        CASE(test_workers_check_a_mirror_with_markers_from_level_19),
         CASE(test_a_mirror_that_began_after_the_backup_stops),
         CASE(test_a_mirror_that_is_newer_than_the_restore_runs),
         CASE(test_a_recovered_state_stops_until_it_is_acknowledged),

@@ -376,6 +376,36 @@ static bool postgres_empty(void *sink, const struct sink_batch *b, char err[ERR_
     return ok && receipts_save_run(p->mode.source.job, RECEIPTS_EMPTIED_KEY, b->run, err);
 }
 
+/* Fails on a standby. The database may be from before a mirror created its table. */
+static bool locate_markers(const struct postgres_sink *p, struct database_session *u,
+                           struct pg_table *t)
+{
+    if (!pg_receipts_check_primary(u)) {
+        return false;
+    }
+    if (t->n == 0) {
+        t->marker_table = pg_marker_name_table(u, p->settings->name);
+    }
+    return t->marker_table != NULL;
+}
+
+static bool postgres_list_markers(void *sink, const struct sink_batch *b, struct receipts *out,
+                                  char err[ERR_MAX])
+{
+    struct postgres_sink *p = sink;
+    struct database_session u;
+    struct pg_table t;
+    if (!begin_with_table(p, b->cancel, &u, &t, err)) {
+        return false;
+    }
+    bool ok = (locate_markers(p, &u, &t) && (pg_marker_list_all(&u, &t, p->job_id, b, out) ||
+                                             strcmp(u.state, undefined_table) == 0)) ||
+              err_fail(err, "%s", u.error);
+    pg_table_free(&t);
+    database_end(&u);
+    return ok;
+}
+
 static bool postgres_compare_receipts(void *sink, const struct sink_batch *b, struct receipts *all,
                                       char err[ERR_MAX])
 {
@@ -386,12 +416,8 @@ static bool postgres_compare_receipts(void *sink, const struct sink_batch *b, st
     if (!begin_with_table(p, b->cancel, &u, &t, err)) {
         return false;
     }
-    bool ok = pg_receipts_check_primary(&u);
-    if (ok && t.n == 0) { /* the database may be from before a mirror created its table */
-        t.marker_table = pg_marker_name_table(&u, p->settings->name);
-        ok = t.marker_table != NULL;
-    }
-    ok = ok && (pg_receipts_compare(&u, &t, &r, b) || strcmp(u.state, undefined_table) == 0);
+    bool ok = locate_markers(p, &u, &t) &&
+              (pg_receipts_compare(&u, &t, &r, b) || strcmp(u.state, undefined_table) == 0);
     bool is_lost = false;
     for (size_t i = 0; i < all->n; i++) {
         is_lost |= all->v[i].is_lost;
@@ -459,6 +485,7 @@ const struct sink sink_postgres = {.kind = SLUICE__CONNECTION__KIND__POSTGRES,
                                    .list_columns = postgres_list_columns,
                                    .empty = postgres_empty,
                                    .compare_receipts = postgres_compare_receipts,
+                                   .list_markers = postgres_list_markers,
                                    .continues = postgres_continues,
                                    .test = postgres_test,
                                    .failure = "postgres-failed",

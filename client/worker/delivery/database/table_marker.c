@@ -200,6 +200,22 @@ static bool check_cascades(struct database_session *u, const struct pg_table *t)
     return ok;
 }
 
+/* No batch may follow, and a restore of the cluster can undo the run (restore_check.h). */
+static bool mark_emptied(struct database_session *u, const struct pg_table *t, const char *delivery,
+                         uint64_t run)
+{
+    char upto[PROGRESS_TEXT_SIZE];
+    snprintf(upto, sizeof upto, "0.0/%llu/0/0", (unsigned long long)run);
+    const char *const values[] = {delivery, upto};
+    PGresult *r = query_markers(u, "INSERT INTO", t->marker_table,
+                                "(delivery, shard, upto, written) VALUES ($1, 'emptied', $2, now())"
+                                " ON CONFLICT (delivery, shard)"
+                                " DO UPDATE SET upto = $2, written = now()",
+                                2, values);
+    PQclear(r);
+    return r != NULL;
+}
+
 /* The lock waits for the batches that are being written, and admits readers. */
 bool pg_marker_empty_table(struct database_session *u, const struct pg_table *t, const char *job_id,
                            const struct sink_batch *b)
@@ -225,7 +241,8 @@ bool pg_marker_empty_table(struct database_session *u, const struct pg_table *t,
     u->statement_ms = PG_REWRITE_TIMEOUT_MS;
     return ok &&
            (has_written ||
-            (check_cascades(u, t) && execute_on_table(u, "DELETE FROM", t->name, ""))) &&
+            (check_cascades(u, t) && execute_on_table(u, "DELETE FROM", t->name, "") &&
+             mark_emptied(u, t, delivery, b->run))) &&
            database_execute(u, "COMMIT");
 }
 
@@ -292,6 +309,34 @@ struct delivery_progress pg_marker_find(const json_t *markers, const char *strea
         progress_parse_run(parse_position(upto, &p.upto), &p);
     }
     return p;
+}
+
+bool pg_marker_list_all(struct database_session *u, const struct pg_table *t, const char *job_id,
+                        const struct sink_batch *b, struct receipts *out)
+{
+    char delivery[PG_MARKER_KEY_SIZE], created[24];
+    const char *const values[] = {delivery, b->stream, created};
+    pg_marker_format_delivery(delivery, job_id, b);
+    snprintf(created, sizeof created, "%llu", (unsigned long long)b->planned_ms);
+    PGresult *r = query_markers(
+        u,
+        "SELECT split_part(shard, ' ', 2), split_part(shard, ' ', 3), planned_ms, upto,"
+        " delivery = $1 FROM",
+        t->marker_table,
+        "WHERE split_part(shard, ' ', 1) IN ($2, 'emptied') AND (delivery = $1"
+        " OR split_part(delivery, ' ', 1) = split_part($1, ' ', 1) AND planned_ms > $3::bigint)",
+        ARRAY_LEN(values), values);
+    for (int row = 0; row < PQntuples(r); row++) {
+        struct receipt one = {.created_s = strtoull(PQgetvalue(r, row, 0), NULL, 10),
+                              .shard = (uint32_t)strtoul(PQgetvalue(r, row, 1), NULL, 10)};
+        struct delivery_progress *p = &one.committed;
+        p->planned_ms = strtoull(PQgetvalue(r, row, 2), NULL, 10);
+        progress_parse_run(parse_position(PQgetvalue(r, row, 3), &p->upto), p);
+        p->run = PQgetvalue(r, row, 4)[0] == 't' ? p->run : UINT64_MAX;
+        receipts_add(out, &one);
+    }
+    PQclear(r);
+    return r != NULL;
 }
 
 static bool has_written_now(const struct pg_marker *m, const struct sink_batch *b)

@@ -7,12 +7,14 @@
  *   refused     its records that were refused or had failed, and the last 1,000 such before it
  *
  * A record is OFFSET.SUB, and a list is separated by spaces. Older workers stop reading at the
- * semicolon, or at the run. */
+ * semicolon, or at the run. The row of the shard "emptied" has the last run that emptied the table.
+ */
 #ifndef SLUICE_DELIVERY_TABLE_MARKER_H
 #define SLUICE_DELIVERY_TABLE_MARKER_H
 
 #include "client/worker/delivery/database/progress.h"
 #include "client/worker/delivery/database/table.h"
+#include "client/worker/delivery/receipts.h"
 
 enum { PG_MARKER_KEY_SIZE = 256 };
 
@@ -58,6 +60,9 @@ json_t *pg_marker_list(struct database_session *u, const struct pg_table *t, con
 /* Returns a shard's progress, which is all zeros if it has no marker. `markers` may be NULL. */
 struct delivery_progress pg_marker_find(const json_t *markers, const char *stream,
                                         uint64_t created_s, uint32_t shard);
+/* Adds the markers of b->stream to `out`, as list_markers() of struct sink does. */
+bool pg_marker_list_all(struct database_session *u, const struct pg_table *t, const char *job_id,
+                        const struct sink_batch *b, struct receipts *out);
 /* Writes the value of the column `delivery`. */
 void pg_marker_format_delivery(char out[PG_MARKER_KEY_SIZE], const char *job_id,
                                const struct sink_batch *b);

@@ -1,0 +1,29 @@
+/* restore_check.h: stops a mirror whose table has records that a restore of the cluster has taken
+ * from its stream. The table's markers are compared with the restored shards once for each restore,
+ * before any batch is written. A reset or a resynchronization ends the stop. Thread-safe. */
+#ifndef SLUICE_DELIVERY_RESTORE_CHECK_H
+#define SLUICE_DELIVERY_RESTORE_CHECK_H
+
+#include <pthread.h>
+
+#include "client/worker/delivery/shard/shard.h"
+
+struct restore_check {
+    struct job *job;
+    const Sluice__JobInfo *info;
+    atomic_uint_fast64_t passed; /* the number of the last restore that the table agrees with */
+    pthread_mutex_t lock;        /* protects the following */
+    uint64_t retry_ms;
+    char reason[ERR_MAX]; /* of the last failure */
+};
+
+void restore_check_init(struct restore_check *c, struct job *j, const Sluice__JobInfo *info);
+void restore_check_deinit(struct restore_check *c);
+
+bool restore_check_is_due(const struct restore_check *c, const struct sluice_consumer_shard *s);
+/* Returns false, and fills `err`, if the shard must wait. The sinks must be open if the check is
+ * due. Blocks. */
+bool restore_check_run(struct restore_check *c, const struct delivery *d,
+                       const struct sluice_consumer_shard *s, char err[ERR_MAX]);
+
+#endif
