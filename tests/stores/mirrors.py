@@ -1,6 +1,7 @@
 """The driver of mirrors.sh. Usage: mirrors.py BUILD WORK [CASE...]"""
 
 import contextlib
+import copy
 import hashlib
 import json
 import os
@@ -89,12 +90,12 @@ def expect_count(name, counter, n):
     equal(f"{name}: {counter}", until_equal(10, lambda: describe(name)[counter], n), n)
 
 
-def await_reason(name, cause):
+def await_reason(name, cause, seconds=15):
     def get_reason():
         status = describe(name)
         return status["state"] == "stuck" and cause in status["reason"] and status["reason"]
 
-    return wait_for(lambda: f"'{cause}' in {describe(name)}", 15, get_reason)
+    return wait_for(lambda: f"'{cause}' in {describe(name)}", seconds, get_reason)
 
 
 def follow_advice(name, cause):
@@ -112,9 +113,9 @@ def save_database(*tables):
     names = [*tables, "sluice_deliveries"]
     where = dict.fromkeys(tables, "true")
     where["sluice_deliveries"] = f"delivery ~ '^({'|'.join(tables)}) '"
-    copy = f"saved_{tables[0]}_"
-    sql("".join(f"CREATE TABLE {copy}{t} AS SELECT * FROM {t} WHERE {where[t]};" for t in names))
-    undo = (f"DELETE FROM {t} WHERE {where[t]}; INSERT INTO {t} TABLE {copy}{t};" for t in names)
+    saved = f"saved_{tables[0]}_"
+    sql("".join(f"CREATE TABLE {saved}{t} AS SELECT * FROM {t} WHERE {where[t]};" for t in names))
+    undo = (f"DELETE FROM {t} WHERE {where[t]}; INSERT INTO {t} TABLE {saved}{t};" for t in names)
     statement = f"BEGIN; {''.join(undo)} COMMIT"
     return lambda: sql(statement)
 
@@ -158,26 +159,61 @@ class Proxy:
 
 
 class Index(mock_http.Handler):
-    """OpenSearch with one index, whose failure store takes documents with the field "bad"."""
+    """OpenSearch, whose failure store takes documents with the field "bad"."""
 
-    documents = {}
+    indexes = {}  # by name: the number of its next operation, and its documents
+    aliases = {}
+    denies_deletes = False
+
+    @classmethod
+    def get_documents(cls, name):
+        return cls.indexes.get(name, {}).get("documents", {})
+
+    def apply(self, verb, target, document):
+        name = self.aliases.get(target["_index"], target["_index"])
+        if verb == "delete" and self.denies_deletes:
+            return {"status": 403, "error": {"type": "security_exception"}}
+        if verb == "delete" and name not in self.indexes:
+            return {"status": 404, "error": {"type": "index_not_found_exception"}}
+        if "bad" in (document or {}):
+            return {"status": 201} | ({"failure_store": "used"} if "failure" in self.path else {})
+        index = self.indexes.setdefault(name, {"next": 0, "documents": {}})
+        result = {"status": 201, "_index": name, "_seq_no": index["next"], "_primary_term": 1}
+        index["next"] += 1
+        if document is not None:
+            index["documents"][target["_id"]] = document
+        elif index["documents"].pop(target["_id"], None) is None:
+            result |= {"status": 404, "result": "not_found"}
+        return result
 
     def do_POST(self):
         lines = iter(self.body.splitlines())
         items = []
         if "_delete_by_query" in self.path:
-            self.documents.clear()
+            self.get_documents(self.path.split("/")[1]).clear()
         for line in lines if "_bulk" in self.path else []:
             ((verb, target),) = json.loads(line).items()
             document = None if verb == "delete" else json.loads(next(lines))
-            items.append({verb: {"status": 201}})
-            if document is None:
-                self.documents.pop(target["_id"], None)
-            elif "bad" not in document:
-                self.documents[target["_id"]] = document
-            elif "failure_store" in self.path:
-                items[-1][verb]["failure_store"] = "used"
+            items.append({verb: self.apply(verb, target, document)})
         self.respond(200, {"items": items})
+
+
+def deliver_to_index(name, *stream_options):
+    sluice("stream", "create", name, "--shards", "1", *stream_options)
+    deliver(name, name, to="opensearch", connection="search")
+
+
+def index_ids(name, ids):
+    before = describe(name)["records_processed"]
+    put_ids(name, ids)
+    expect_count(name, "records_processed", before + len(ids))
+
+
+def expect_documents(name, ids):
+    def list_ids():
+        return sorted(d["id"] for d in list(Index.get_documents(name).values()))
+
+    equal(f"index {name}", until_equal(15, list_ids, ids), ids)
 
 
 def test_views():
@@ -289,8 +325,6 @@ def test_inferred():
 
 def test_stored():
     """A stream that is compacted later leaves its deliveries as an earlier release stored them."""
-    address = mock_http.Server(Index).start().url
-    sluice("connection", "create", "search", "--kind", "opensearch", "--address", address)
     sluice("stream", "create", "prices")
     sql("CREATE TABLE prices (id int PRIMARY KEY, n int); CREATE TABLE narrow (id int PRIMARY KEY)")
     put("prices", (1, {"id": 1, "n": 1}), (2, {"id": 2, "n": 2}), (2, None))
@@ -311,7 +345,7 @@ def test_stored():
     for name in "prices", "narrow":
         expect(name, f"SELECT * FROM {name}", ["1|3"])
     wanted = {"1": {"id": 1, "n": 3}}
-    equal("the index", until_equal(15, lambda: Index.documents, wanted), wanted)
+    equal("the index", until_equal(15, lambda: Index.get_documents("index"), wanted), wanted)
     failed = describe("index")["records_failed"]
     put("prices", (5, {"bad": 1}))
     expect_count("index", "records_failed", failed + 1)
@@ -372,6 +406,55 @@ def test_lost_records():
     put_ids("trimmed", [3])
     follow_advice("trimmed", "no longer has their records")
     expect("trimmed", "SELECT * FROM trimmed ORDER BY 1", ["1", "3"])
+
+
+def test_lost_documents():
+    deliver_to_index("copied", "--cleanup", "compact")
+    deliver_to_index("logged")
+    for name in "copied", "logged":
+        index_ids(name, [1])
+        snapshot = copy.deepcopy(Index.indexes[name])
+        index_ids(name, [2])
+        Index.indexes[name] = snapshot
+        put_ids(name, range(3, 100))  # these would raise the numbers again
+        follow_advice(name, "set back")
+        expect_documents(name, list(range(1, 100)))
+        until_equal(10, lambda name=name: describe(name)["state"], "running")
+        index_ids(name, [100])
+        del Index.indexes[name]
+        put_ids(name, [101])
+        follow_advice(name, "was deleted")
+        expect_documents(name, list(range(1, 102)))
+
+
+def test_index_upkeep():
+    """What owners and lifecycle policies do to their indexes is no loss."""
+    Index.aliases["rolled"] = "rolled-1"
+    deliver_to_index("rolled")
+    index_ids("rolled", [1, 2])
+    Index.get_documents("rolled-1").clear()
+    index_ids("rolled", [3])
+    for n in 2, 3:
+        Index.indexes[f"rolled-{n}"] = {"next": 0, "documents": {}}
+        Index.aliases["rolled"] = f"rolled-{n}"
+        Index.indexes.pop("rolled-2" if n == 3 else "", None)
+        index_ids("rolled", [10 * n])
+    Index.denies_deletes = True
+    index_ids("rolled", [31])
+    logs = ["delivery", "logs", "rolled"]
+    check("the log names the permission", until(15, lambda: "may not delete" in sluice(*logs)))
+    Index.denies_deletes = False
+    expect_documents("rolled-3", [30, 31])
+    equal("no batch has waited", describe("rolled")["retries"], 0)
+
+
+def test_idle_index():
+    deliver_to_index("unused", "--cleanup", "compact")
+    index_ids("unused", [1])
+    Index.indexes["unused"] = {"next": 0, "documents": {}}
+    await_reason("unused", "created again", seconds=40)
+    follow_advice("unused", "created again")
+    expect_documents("unused", [1])
 
 
 def test_truncate():
@@ -510,6 +593,8 @@ def test_frozen_worker():
 
 with processes:
     connect("db", POSTGRES)
+    address = mock_http.Server(Index).start().url
+    sluice("connection", "create", "search", "--kind", "opensearch", "--address", address)
     sluice("stream", "create", "dead")
     worker = start_worker()
     for case in sys.argv[3:] or ["views", "inferred", "stored", "outage", "read_only"]:

@@ -29,7 +29,7 @@ uint64_t repair_count_records(void)
 void repair_init(struct delivery_repair *r, struct job *j, const Sluice__JobInfo *info,
                  const struct sink *sink)
 {
-    bool checks = sink != NULL && sink->compare_receipts != NULL;
+    bool checks = sink != NULL && (sink->compare_receipts != NULL || sink->check_writes != NULL);
     *r = (struct delivery_repair){.job = j,
                                   .info = info,
                                   .due_ms = checks ? worker_now_ms() + CHECK_MS : UINT64_MAX,
@@ -257,8 +257,17 @@ static enum repair_result repair_shards(struct delivery_repair *r, const struct 
                                         const struct delivery_shard_ops *ops, char err[ERR_MAX])
 {
     struct receipts all = {.job = r->job, .run = ops->run};
-    const struct sink_batch b = {
-        .job = d->job, .stream = d->stream, .run = ops->run, .cancel = d->cancel};
+    const struct sink_batch b = {.job = d->job,
+                                 .stream = d->stream,
+                                 .run = ops->run,
+                                 .never_expires = job_source_never_expires(r->job),
+                                 .cancel = d->cancel};
+    if (d->to.sink->check_writes != NULL) {
+        static const enum repair_result results[] = {[SINK_HAS_WRITES] = REPAIR_NOT_NEEDED,
+                                                     [SINK_WRITES_UNKNOWN] = REPAIR_UNKNOWN,
+                                                     [SINK_LACKS_WRITES] = REPAIR_FAILED};
+        return results[d->to.sink->check_writes(d->to.open, &b, err)];
+    }
     bool is_known = receipts_load_all(&all, err) &&
                     (all.n == 0 || d->to.sink->compare_receipts(d->to.open, &b, &all, err));
     enum repair_result result = is_known ? REPAIR_NOT_NEEDED : REPAIR_UNKNOWN;

@@ -20,7 +20,7 @@ struct delivery_repair {
     char reason[ERR_MAX]; /* for which the delivery is stuck, or "" */
 };
 
-/* `sink` may be NULL. No repair is ever due unless it has compare_receipts(). */
+/* `sink` may be NULL. No repair is ever due unless it can check its destination. */
 void repair_init(struct delivery_repair *r, struct job *j, const Sluice__JobInfo *info,
                  const struct sink *sink);
 void repair_deinit(struct delivery_repair *r);

@@ -28,6 +28,8 @@ static struct bulk_item read_error(int status, json_t *error)
     const char *plain = json_string_value(error);
     return (struct bulk_item){.status = status,
                               .result = "",
+                              .number = -1,
+                              .numbered_index = "",
                               .type = string_member(error, "type"),
                               .reason = plain != NULL ? plain : string_member(error, "reason"),
                               .index = string_member(error, "index"),
@@ -69,6 +71,10 @@ bool bulk_response_parse(const void *p, size_t len, size_t n,
                 it.type = "failure_store";
                 it.reason = "the data stream has rejected the document, and has the reason in its "
                             "failure store";
+            } else if (json_integer_value(json_object_get(o, "_primary_term")) > 0 &&
+                       json_is_integer(json_object_get(o, "_seq_no"))) {
+                it.number = json_integer_value(json_object_get(o, "_seq_no"));
+                it.numbered_index = string_member(o, "_index");
             }
             each(user, i, &it);
         }

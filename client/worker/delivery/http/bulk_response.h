@@ -5,19 +5,23 @@
 
 #include <stdbool.h>
 #include <stddef.h>
+#include <stdint.h>
 
 /* The fields that the parsers read, for the request's filter_path. */
 #define BULK_RESPONSE_FIELDS \
     "items.*.status,items.*.result,items.*.error.type,items.*.error.reason," \
-    "items.*.error.caused_by.reason,items.*.error.index,items.*.failure_store,error"
+    "items.*.error.caused_by.reason,items.*.error.index,items.*.failure_store," \
+    "items.*._index,items.*._seq_no,items.*._primary_term,error"
 
 struct bulk_item {
-    int status;         /* HTTP status of this document */
-    const char *result; /* such as "created"; "": none */
-    const char *type;   /* error type, such as "mapper_parsing_exception"; "": none */
-    const char *reason; /* error message; "": none */
-    const char *cause;  /* message of the underlying error (`caused_by`); "": none */
-    const char *index;  /* in which the error occurred, such as a backing index; "": none */
+    int status;                 /* HTTP status of this document */
+    const char *result;         /* such as "created"; "": none */
+    const char *type;           /* error type, such as "mapper_parsing_exception"; "": none */
+    const char *reason;         /* error message; "": none */
+    const char *cause;          /* message of the underlying error (`caused_by`); "": none */
+    const char *index;          /* in which the error occurred, such as a backing index; "": none */
+    int64_t number;             /* of the operation in its shard of the index; -1: none */
+    const char *numbered_index; /* that index; "" without a number */
 };
 
 /* Parses a _bulk response and calls `each` for documents 0 to n-1. The item's strings are valid

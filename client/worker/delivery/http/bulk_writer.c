@@ -47,6 +47,7 @@ struct bulk_action {
 struct bulk_writer {
     const struct bulk_target *target;
     struct sink_batch *b;
+    char *written; /* as in bulk_write() */
     struct bulk_cursor at;
     struct strbuf body, id;
     struct bulk_action *actions;
@@ -410,6 +411,9 @@ static void on_item_result(void *user, size_t i, const struct bulk_item *item)
     enum bulk_result result = bulk_item_classify(item);
     bool exists = result == BULK_CONFLICT && a->creates;
     bool missing = a->updates && item->status == 404;
+    if (item->number >= 0) {
+        snprintf(w->written, BULK_NAME_SIZE, "%s", item->numbered_index);
+    }
     if (result == BULK_STORED || (exists && !a->has_user_id) ||
         (a->deletes && bulk_item_is_absent(item)) || (missing && is_superseded(w, a->record))) {
         set_result(w, a, SINK_WRITTEN, NULL, NULL);
@@ -473,9 +477,8 @@ static bool reject_request(struct bulk_writer *w, int error, const struct remote
     return true;
 }
 
-enum bulk_send_result { BULK_SENT, BULK_SEND_AGAIN, BULK_SEND_FEWER };
-
-static enum bulk_send_result send_request(struct bulk_writer *w)
+int bulk_send(const struct bulk_target *target, const struct strbuf *body,
+              const atomic_bool *cancel, struct remote_response *a)
 {
     static const struct remote_header type = {"Content-Type", "application/x-ndjson"};
     /* a signature needs the query in its canonical encoding */
@@ -486,12 +489,19 @@ static enum bulk_send_result send_request(struct bulk_writer *w)
                                      .query = query,
                                      .headers = &type,
                                      .n_headers = 1,
-                                     .body = w->body.data,
-                                     .body_len = w->body.len,
+                                     .body = body->data,
+                                     .body_len = body->len,
                                      .response_max = RESPONSE_MAX,
-                                     .cancel = w->b->cancel};
+                                     .cancel = cancel};
+    return remote_call(target->remote, &q, a);
+}
+
+enum bulk_send_result { BULK_SENT, BULK_SEND_AGAIN, BULK_SEND_FEWER };
+
+static enum bulk_send_result send_request(struct bulk_writer *w)
+{
     struct remote_response a;
-    int error = remote_call(w->target->remote, &q, &a);
+    int error = bulk_send(w->target, &w->body, w->b->cancel, &a);
     bool ok = error == 0 && a.status == 200;
     enum bulk_send_result result = BULK_SENT;
     w->resend = false;
@@ -587,10 +597,12 @@ static void keep_order_of_ids(struct bulk_writer *w, size_t sent)
     json_decref(retried);
 }
 
-void bulk_write(const struct bulk_target *target, struct sink_batch *b)
+void bulk_write(const struct bulk_target *target, struct sink_batch *b,
+                char written[BULK_NAME_SIZE])
 {
     struct bulk_writer w = {.target = target,
                             .b = b,
+                            .written = written,
                             .actions = xcalloc(DOCUMENTS_MAX, sizeof *w.actions),
                             .data_streams = json_object()};
     size_t max_documents = DOCUMENTS_MAX;

@@ -16,6 +16,7 @@
 #include "client/worker/delivery/sink.h"
 
 enum { BULK_INDEX_MAX = 240 }; /* an index name may have 255 bytes, including the date suffix */
+enum { BULK_NAME_SIZE = 256 };
 
 struct bulk_target {
     struct job *job;
@@ -24,9 +25,18 @@ struct bulk_target {
     char *index, *id_path;
     bool key_as_id;
     Sluice__DeliveryIndex__Rotation rotation;
+    /* For index_probe.h. `destination` is as in struct receipt. */
+    bool detects_losses;
+    uint32_t destination;
+    atomic_bool probes_are_denied;
 };
 
-/* Writes the batch and sets the outcome of each record. Thread-safe. */
-void bulk_write(const struct bulk_target *target, struct sink_batch *b);
+/* Writes the batch and sets the outcome of each record. Copies to `written` the index of the last
+ * operation that the server has numbered, if any. Thread-safe. */
+void bulk_write(const struct bulk_target *target, struct sink_batch *b,
+                char written[BULK_NAME_SIZE]);
+/* Sends one _bulk request, like remote_call(). */
+int bulk_send(const struct bulk_target *target, const struct strbuf *body,
+              const atomic_bool *cancel, struct remote_response *a);
 
 #endif

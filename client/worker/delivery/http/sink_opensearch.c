@@ -9,6 +9,8 @@
 
 #include "client/worker/delivery/http/bulk_writer.h"
 #include "client/worker/delivery/http/index_empty.h"
+#include "client/worker/delivery/http/index_probe.h"
+#include "client/worker/delivery/receipts.h"
 #include "client/worker/delivery/sink_outcome.h"
 #include "proto/base.h"
 #include "proto/jobs/opensearch_auth.h"
@@ -93,6 +95,8 @@ static void *opensearch_open(const struct sink_options *o, char err[ERR_MAX])
     s->id_path = xstrdup(settings->id_path);
     s->key_as_id = delivery_applies_deletes(o->delivery);
     s->rotation = settings->rotation;
+    s->detects_losses = !delivery_is_from_aws(o->delivery);
+    s->destination = receipt_hash_destination(c->name, settings->name);
     s->remote = open_server(c, err);
     if (s->remote == NULL) {
         opensearch_close(s);
@@ -103,7 +107,7 @@ static void *opensearch_open(const struct sink_options *o, char err[ERR_MAX])
 
 static void opensearch_write(void *sink, struct sink_batch *b)
 {
-    bulk_write(sink, b);
+    index_probe_write(sink, b);
     sink_warn_of_duplicates(b);
 }
 
@@ -228,6 +232,7 @@ const struct sink sink_opensearch = {.kind = SLUICE__CONNECTION__KIND__OPENSEARC
                                      .close = opensearch_close,
                                      .deletes_by_key = opensearch_deletes_by_key,
                                      .empty = index_empty,
+                                     .check_writes = index_probe_check,
                                      .test = opensearch_test,
                                      .reserved_field = "_id",
                                      .failure = "AmazonOpenSearchService-failed"};
