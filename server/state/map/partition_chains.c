@@ -117,6 +117,16 @@ void partition_chains_want(struct map_stream *s, uint32_t partition)
     }
 }
 
+const struct map_partition *partition_chains_next_wanted(const struct map_stream *s)
+{
+    for (unsigned i = 0; i < s->n_partitions; i++) {
+        if (s->partitions[i].wanted && can_continue(s, &s->partitions[i], s->next_shard)) {
+            return &s->partitions[i];
+        }
+    }
+    return NULL;
+}
+
 unsigned partition_chains_splits_needed(const struct map_stream *s)
 {
     unsigned wanted = 0, begun = 0;

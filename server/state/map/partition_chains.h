@@ -22,6 +22,8 @@ void partition_chains_end(struct map_stream *s, const struct map_shard *ended);
 void partition_chains_grow(struct map_stream *s, uint32_t count, uint64_t version);
 /* Marks the partition as wanted, if it is idle. */
 void partition_chains_want(struct map_stream *s, uint32_t partition);
+/* Returns the wanted partition that the next split continues, or NULL. */
+const struct map_partition *partition_chains_next_wanted(const struct map_stream *s);
 /* Returns the number of splits that should begin now, for wanted partitions. */
 unsigned partition_chains_splits_needed(const struct map_stream *s);
 /* Returns the number of splits that can begin now without raising the number of partitions above
