@@ -260,7 +260,7 @@ def transforms():
 def manual():
     """Runs the manual's examples unchanged, in order."""
     with sluice.Client() as client:
-        client.delete_stream("orders")
+        client.delete_stream("orders", force=True)
         client.create_stream("orders", shards=2)
         for _ in range(101):  # as many as the consumer reads
             client.put("orders", sluice.KafkaKey(None), b"no key")

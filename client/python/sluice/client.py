@@ -102,9 +102,10 @@ class Client:
             if not exists_ok or e.name != "EXISTS":
                 raise
 
-    def delete_stream(self, name: str) -> None:
+    def delete_stream(self, name: str, *, force: bool = False) -> None:
+        """Deletes a stream. ``force`` also deletes records that a paused or failing backup lacks."""
         with self._connection() as native:
-            _native.stream_delete(native, name)
+            _native.stream_delete(native, name, force)
 
     def describe_stream(self, name: str) -> StreamInfo:
         with self._connection() as native:

@@ -148,7 +148,7 @@ static PyObject *stream_delete(PyObject *self, PyObject *args)
     (void)self;
     PyObject *capsule;
     Sluice__StreamDelete m = SLUICE__STREAM_DELETE__INIT;
-    if (!PyArg_ParseTuple(args, "Os", &capsule, &m.name)) {
+    if (!PyArg_ParseTuple(args, "Osp", &capsule, &m.name, &m.force)) {
         return NULL;
     }
     struct sluice *s = get_connection(capsule);

@@ -9,7 +9,9 @@ enum { RETENTION_MIN_H = 24, RETENTION_MAX_H = 8760 };
 
 static void changed(struct call *c, const struct sluice_result *r)
 {
-    if (r->code != 0) {
+    if (r->code != 0 && r->reason == SLUICE_REASON_LOSS) { /* it can wait for the backup */
+        call_fail_text(c, AWS_E_ServiceUnavailable, r->message);
+    } else if (r->code != 0) {
         call_changed_error(c, r);
     } else {
         call_reply_empty(c);

@@ -157,9 +157,10 @@ static int16_t control_error(const struct admin_item *item, int code)
         return KAFKA_E_INVALID_REQUEST;
     case SLUICE_E_NOT_ACTIVE:
         return KAFKA_E_REASSIGNMENT_IN_PROGRESS;
-    default:
-        return sluice_error_retry(code) == SLUICE_RETRY_NEVER ? KAFKA_E_POLICY_VIOLATION
-                                                              : KAFKA_E_REQUEST_TIMED_OUT;
+    default: /* a change that would destroy unsaved records succeeds once the backup has them */
+        return sluice_error_retry(code) == SLUICE_RETRY_NEVER && item->reason != SLUICE_REASON_LOSS
+                   ? KAFKA_E_POLICY_VIOLATION
+                   : KAFKA_E_REQUEST_TIMED_OUT;
     }
 }
 

@@ -98,6 +98,17 @@ static struct deletion_survey survey_stream(const struct controller *c, const st
     return v;
 }
 
+bool store_deletion_needs_only_ends(const struct controller *c, const struct map_stream *s)
+{
+    bool only_ends = s->n_reshards == 0 && map_stream_copy(c->map, s) == NULL &&
+                     !map_stream_may_have_transactions(c->map, s);
+    for (unsigned i = 0; i < s->n_shards && only_ends; i++) {
+        const struct backup_entry *e = store_guard_entry(c, &s->shards[i]);
+        only_ends = !s->shards[i].closed || (e != NULL && e->closed);
+    }
+    return only_ends;
+}
+
 /* Returns why a forced deletion waits no longer, or NULL. */
 static const char *find_timeout(struct controller *c, const struct guard_deletion *d)
 {

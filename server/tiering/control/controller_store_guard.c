@@ -18,6 +18,8 @@ enum {
     TOKENS_PER_S = 1000 /* so a round's cost is the interval that it needs, in ms */
 };
 
+#define STORE_IS_PAUSED "the store is paused"
+
 static const struct {
     uint64_t interval_ms, burst;
 } limits[GUARD_BUDGETS] = {[GUARD_BUDGET_CHANGES] = {2000, 30},
@@ -32,9 +34,10 @@ struct guard_waiter {
     bool whole;    /* otherwise only `stream_id` is needed */
     bool required; /* the change is refused if it gets no point */
     uint8_t stream_id[16];
-    uint64_t since_ms; /* by store_round_time() */
-    bool resumable;    /* its next attempt can be recognized by `key` */
-    uint8_t key[16];   /* as in struct deferred_change */
+    uint64_t since_ms;       /* by store_round_time() */
+    bool resumable;          /* its next attempt can be recognized by `key` */
+    uint8_t key[16];         /* as in struct deferred_change */
+    struct saved_ends *ends; /* can serve a deletion instead of a round; may be NULL */
 };
 
 /* ---- what the backup has ---- */
@@ -155,15 +158,17 @@ static uint64_t resume_change(struct controller *c, const uint8_t key[16])
 
 /* ---- waiting calls ---- */
 
-/* `key` is as in struct deferred_change. With NULL, the call needs a round from since_ms on. */
-static void add_waiter(struct call *call, const struct map_stream *stream, const uint8_t *key,
-                       uint64_t since_ms, enum backup_reason reason, bool required)
+/* `key` is as in struct deferred_change. With NULL, the call needs a round from since_ms on.
+ * Returns NULL if the call has failed. */
+static struct guard_waiter *add_waiter(struct call *call, const struct map_stream *stream,
+                                       const uint8_t *key, uint64_t since_ms,
+                                       enum backup_reason reason, bool required)
 {
     struct controller *c = call->c;
     struct store_guard *g = c->store->guard;
     if (g->n_waiters == WAITERS_MAX) {
         call_error(call, SLUICE_E_BUSY, "too many requests are waiting for a restore point");
-        return;
+        return NULL;
     }
     struct guard_waiter *w = xmalloc(sizeof *w);
     *w = (struct guard_waiter){.call = call,
@@ -183,6 +188,7 @@ static void add_waiter(struct call *call, const struct map_stream *stream, const
     call->state = CALL_CONFIRMING; /* nothing has been proposed yet */
     TAILQ_INSERT_TAIL(&g->waiters, w, next);
     g->n_waiters++;
+    return w;
 }
 
 /* Returns the call if it still needs its reply. */
@@ -191,6 +197,7 @@ static struct call *remove_waiter(struct store_guard *g, struct guard_waiter *w)
     struct call *call = w->call;
     TAILQ_REMOVE(&g->waiters, w, next);
     g->n_waiters--;
+    saved_ends_free(w->ends);
     free(w);
     call->pending--;
     if (call->answered) {
@@ -290,11 +297,16 @@ void store_guard_tick(struct controller *c)
     store_outage_tick(c);
     for (struct guard_waiter *w = TAILQ_FIRST(&g->waiters), *next; w != NULL; w = next) {
         next = TAILQ_NEXT(w, next);
-        bool served = is_served(c, w);
-        const char *outage = store_guard_outage(c, &w->demand);
+        enum saved_ends_result ends = saved_ends_get_result(w->ends);
+        bool served = is_served(c, w) || ends == ENDS_SAVED;
+        bool is_paused =
+            w->ends != NULL && c->store->config.m != NULL && c->store->config.m->paused;
+        const char *outage = ends == ENDS_PENDING ? NULL
+                             : is_paused          ? STORE_IS_PAUSED
+                                                  : store_guard_outage(c, &w->demand);
         if (served || outage != NULL || controller_now(c) >= w->call->began_ms + POINT_WAIT_MS) {
             end_wait(c, w, served, outage);
-        } else {
+        } else if (!is_paused) {
             store_guard_request_round(c, &w->demand);
         }
     }
@@ -311,12 +323,18 @@ bool store_guard_await_point(struct call *call, const struct map_stream *stream,
         return false;
     }
     required = required && c->map->level >= FEATURE_LEVEL_SAFE_DEFAULTS;
-    if (!c->store->config.m->paused) {
-        add_waiter(call, stream, stream != NULL ? stream->id : whole, 0, reason, required);
+    bool compares_ends =
+        required && reason == BACKUP_BEFORE_DELETE && store_deletion_needs_only_ends(c, stream);
+    if (!c->store->config.m->paused || compares_ends) {
+        struct guard_waiter *w =
+            add_waiter(call, stream, stream != NULL ? stream->id : whole, 0, reason, required);
+        if (w != NULL && compares_ends) {
+            w->ends = saved_ends_start(c, stream);
+        }
         return true;
     }
     if (required) {
-        refuse_loss(call, stream, "the store is paused");
+        refuse_loss(call, stream, STORE_IS_PAUSED);
     }
     return required;
 }
@@ -383,8 +401,8 @@ static void lead_point(struct call *call, const Sluice__StoreChange *m)
     } else if (is_dated && store_guard_has_stream(c, s, m->at_ms)) {
         reply_with_point(call, true);
     } else if (!store_config_is_writable(config)) {
-        refuse_point(call, config->paused ? "the store is paused"
-                                          : "this cluster does not own the store");
+        refuse_point(call,
+                     config->paused ? STORE_IS_PAUSED : "this cluster does not own the store");
     } else {
         const enum backup_reason reason = parse_reason(m->reason);
         bool resumes = !is_dated && reason != BACKUP_BEFORE_TRIM && m->request_id.len == 16;

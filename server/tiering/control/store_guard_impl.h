@@ -96,6 +96,20 @@ bool store_guard_has_stream(const struct controller *c, const struct map_stream 
 /* Requests a round, unless one is running. Returns false if the rate limit prevents it. */
 bool store_guard_request_round(struct controller *c, struct guard_demand *d);
 
+/* ---- controller_store_deletion.c ---- */
+/* Returns true if the backup lacks nothing of the stream, provided that it has the ends of the open
+ * shards. */
+bool store_deletion_needs_only_ends(const struct controller *c, const struct map_stream *s);
+
+/* ---- controller_store_ends.c ---- */
+enum saved_ends_result { ENDS_PENDING, ENDS_SAVED, ENDS_UNSAVED };
+struct saved_ends;
+/* Starts to query the leaders of the stream's open shards. */
+struct saved_ends *saved_ends_start(struct controller *c, const struct map_stream *stream);
+/* These accept NULL, which counts as ENDS_UNSAVED. */
+enum saved_ends_result saved_ends_get_result(const struct saved_ends *x);
+void saved_ends_free(struct saved_ends *x);
+
 /* ---- controller_store_outage.c ---- */
 /* Returns why the demand will get no round, or NULL while the store works, however slowly. */
 const char *store_guard_outage(const struct controller *c, const struct guard_demand *d);
