@@ -24,6 +24,7 @@ struct kafka_group_change {
     Sluice__KafkaGroupChange *message;
     struct arena arena;
 
+    struct caller node;
     Sluice__KafkaGroups describe;
     struct kafka_offset_commit_request commit;
     uint8_t (*stream_ids)[16]; /* of the commit's topics */
@@ -153,6 +154,15 @@ static void send_change(struct kafka_group_change *c, int key, int16_t version, 
     x->request = request;
     x->response = kafka_array_new(&c->arena, x->api->response, x->api->response->size, 1);
     start_exchange(c, on_changed);
+}
+
+static void set_caller(struct kafka_group_change *c, const struct caller *caller)
+{
+    struct lane *l = c->request->home;
+    kafka_group_exchange_close(&c->exchange);
+    front_client_close(c->exchange.client);
+    c->exchange.caller = (struct kafka_group_caller){l, caller, c->message->account};
+    c->exchange.client = front_client_open_for_lane(l, caller, c->message->account);
 }
 
 static void start_delete(struct kafka_group_change *c)
@@ -311,6 +321,7 @@ static void on_described(struct kafka_group_exchange *x, int code)
     } else if (x->groups->n_groups == 0) {
         fail_missing_group(c);
     } else if (c->message->stream[0] != '\0') {
+        set_caller(c, c->request->caller);
         reset_streams(c, &c->message->stream, 1);
     } else if (x->groups->groups[0]->n_streams == 0) {
         fail_change(c, SLUICE_E_INVALID,
@@ -349,18 +360,6 @@ static const char *find_invalid_field(const Sluice__KafkaGroupChange *m)
     return valid ? NULL : "a reset needs a start: TRIM_HORIZON, LATEST, AT_TIME or AT_OFFSET";
 }
 
-/* Only a caller who may describe the group can learn that it does not exist. */
-static bool must_find_group(const struct kafka_group_change *c)
-{
-    const struct lane *l = c->request->home;
-    const struct rights rights = lane_rights(l);
-    struct rights_asked asked;
-    char reason[ERR_MAX];
-    return !c->message->create && l->map->level >= FEATURE_LEVEL_SAFE_DEFAULTS &&
-           rights_kafka_group(&rights, c->request->caller, KAFKA_GROUP_DESCRIBE,
-                              c->message->account, c->message->group, &asked, reason) == 0;
-}
-
 static void start_change(struct kafka_group_change *c)
 {
     Sluice__KafkaGroupChange *m = c->message;
@@ -371,18 +370,21 @@ static void start_change(struct kafka_group_change *c)
         m->start->kind = SLUICE__POSITION__KIND__AT_TIME;
         m->start->time_ms = m->arrival_ms;
     }
-    c->exchange = (struct kafka_group_exchange){
-        .caller = {l, c->request->caller, m->account},
-        .client = front_client_open_for_lane(l, c->request->caller, m->account),
-        .slot = kafka_group_slot(m->group),
-        .arena = &c->arena};
-    if (m->stream[0] != '\0' && !must_find_group(c)) {
+    c->exchange =
+        (struct kafka_group_exchange){.slot = kafka_group_slot(m->group), .arena = &c->arena};
+    set_caller(c, c->request->caller);
+    bool has_stream = m->stream[0] != '\0';
+    if (has_stream && (m->create || l->map->level < FEATURE_LEVEL_SAFE_DEFAULTS)) {
         reset_streams(c, &m->stream, 1);
     } else if (kafka_group_stream(l->map, m->account, c->exchange.slot) == NULL) {
         fail_missing_group(c);
     } else if (m->change == SLUICE__KAFKA_GROUP_CHANGE__CHANGE__DELETE) {
         start_delete(c);
     } else {
+        if (has_stream) { /* only its existence matters, and the caller need not describe it */
+            c->node = (struct caller){.kind = CALLER_NODE, .node = l->node->identity.node_id};
+            set_caller(c, &c->node);
+        }
         sluice__kafka_groups__init(&c->describe);
         c->describe.group = m->group;
         c->exchange.query = &c->describe;
