@@ -8,7 +8,6 @@
 #include "client/cli/account.h"
 #include "client/cli/request_busy.h"
 #include "client/cli/selection.h"
-#include "client/cli/streams/stream_stopped.h"
 #include "proto/utf8.h"
 #include "proto/util/calendar.h"
 
@@ -69,6 +68,52 @@ int cli_accept_loss(struct cli *c)
     }
     return has_consent(c) ? CLI_DONE
                           : cli_error("nothing was changed. To accept this loss, use --yes");
+}
+
+/* ---- checks ---- */
+
+void cli_run_series(struct cli *c, struct request_series *s)
+{
+    for (struct series_request r; s->next(s, &r);) {
+        ProtobufCMessage *reply;
+        char err[SLUICE_MESSAGE_MAX];
+        if (r.notice != NULL) {
+            fprintf(stderr, "%s\n", r.notice);
+        }
+        if (r.delay_ms > 0) {
+            cli_sleep(c, r.delay_ms);
+        }
+        int code = cli_ask(c, r.kind, r.message, &r.options, &reply, err, sizeof err);
+        s->reply(s, code, err, reply);
+        cli_free(reply);
+    }
+}
+
+int cli_refuse_deletion(const struct cli *c, const struct stream_readers *found, const char *noun,
+                        const char *name)
+{
+    struct strbuf refusal = {0};
+    bool refuses = !cli_is_forced(c) && readers_prevent_deletion(found, noun, name, &refusal);
+    int status = refuses ? cli_error("%s, or use --force", refusal.data) : CLI_DONE;
+    strbuf_free(&refusal);
+    return status;
+}
+
+/* Sets u->partial if a shard has no leader. Returns the exit status. */
+static int check_leaders(struct cli *c, struct cli_undo *u)
+{
+    const char *deleted = u->deletion || u->required ? u->stream : u->deleted_stream;
+    const char *stream = deleted != NULL ? deleted : u->stream;
+    if (stream == NULL) {
+        return CLI_DONE;
+    }
+    struct readers_check *check = readers_check_open("", stream, READERS_NONE);
+    cli_run_series(c, readers_check_series(check));
+    const struct stream_readers *found = readers_check_result(check);
+    int status = deleted != NULL ? cli_refuse_deletion(c, found, "stream", deleted) : CLI_DONE;
+    u->partial = found->stopped > 0;
+    readers_check_close(check);
+    return status;
 }
 
 /* ---- the backup ---- */
@@ -186,11 +231,7 @@ int cli_undo_prepare(struct cli *c, struct cli_undo *u, const char *loss)
         return CLI_FAILED;
     }
     cli_name_cluster(c);
-    const char *deleted = u->deletion || u->required ? u->stream : u->deleted_stream;
-    const char *stream = deleted != NULL ? deleted : u->stream;
-    struct stopped_shards stopped =
-        stream != NULL ? stream_find_stopped(c, stream) : (struct stopped_shards){0};
-    int status = deleted != NULL ? stream_stopped_check_deletion(c, deleted, stopped) : CLI_DONE;
+    int status = check_leaders(c, u);
     if (status != CLI_DONE) {
         return status;
     }
@@ -199,7 +240,6 @@ int cli_undo_prepare(struct cli *c, struct cli_undo *u, const char *loss)
         return cli_accept_loss(c);
     }
     bool unprotected = inspect_backup(c, u);
-    u->partial = stopped.count > 0;
     if (u->partial && u->url[0] != '\0') {
         err_set(u->obstacle, "The backup may lack the latest records, because a shard has no "
                              "leader.");

@@ -4,6 +4,7 @@
 #define SLUICE_CLI_UNDO_H
 
 #include "client/cli/cli.h"
+#include "client/common/stream_readers.h"
 #include "proto/util/err.h"
 
 /* clang-format off */
@@ -40,6 +41,13 @@ bool cli_is_forced(const struct cli *c);
 int cli_accept_loss(struct cli *c);
 /* Asks a question on standard error. Returns true if the answer is "y" or "yes". */
 bool cli_confirm(struct cli *c, const char *question);
+
+/* Sends a check's requests, after cli_open(). */
+void cli_run_series(struct cli *c, struct request_series *s);
+/* Prints what prevents the deletion of an object, unless the command has --force. Returns the exit
+ * status. */
+int cli_refuse_deletion(const struct cli *c, const struct stream_readers *found, const char *noun,
+                        const char *name);
 
 /* Call this before the change. `loss` says what it deletes, or is NULL if there is nothing to ask.
  * It refuses to delete the surviving copy of a stopped shard without --force.

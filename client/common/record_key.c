@@ -86,10 +86,15 @@ static void finish_form(struct key_query *q, bool valid)
     }
 }
 
-void key_query_init(struct key_query *q, const char *text, bool integers)
+void key_query_init_exact(struct key_query *q, struct text_span key)
 {
     *q = (struct key_query){.n = 1};
-    strbuf_puts(&q->forms[0], text);
+    strbuf_add(&q->forms[0], key.p, key.n);
+}
+
+void key_query_init(struct key_query *q, const char *text, bool integers)
+{
+    key_query_init_exact(q, (struct text_span){text, strlen(text)});
     finish_form(q, parse_escaped(text, &q->forms[q->n]));
     finish_form(q, parse_hex(text, &q->forms[q->n]));
     finish_form(q, parse_base64(text, &q->forms[q->n]));
@@ -105,29 +110,40 @@ void key_query_free(struct key_query *q)
     }
 }
 
-static bool has_form(const struct key_query *q, const void *key, size_t len)
+static bool has_form(const void *query, struct text_span key)
 {
-    for (const struct strbuf *form = q->forms; key != NULL && form < q->forms + q->n; form++) {
-        if (form->len == len && memcmp(form->data, key, len) == 0) {
+    const struct key_query *q = query;
+    for (const struct strbuf *form = q->forms; form < q->forms + q->n; form++) {
+        if (str_compare_bytes(form->data, form->len, key.p, key.n) == 0) {
             return true;
         }
     }
     return false;
 }
 
-bool key_query_matches_record(const struct key_query *q, const struct batch_record *r,
-                              const struct batch_extras *x)
+bool key_query_matches(const struct key_query *q, const struct record_key *key)
 {
-    return has_form(q, r->key, r->key_len) || (x != NULL && has_form(q, x->key, x->key_len));
+    return record_key_visit_forms(key, has_form, q);
 }
 
-bool key_query_matches_decoded(const struct key_query *q, struct text_span json)
+/* ---- records ---- */
+
+bool record_key_visit_forms(const struct record_key *key,
+                            bool (*visit)(const void *arg, struct text_span form), const void *arg)
 {
+    const struct batch_extras *x = key->extras;
+    const struct text_span decoded[] = {key->displayed, key->converted};
     struct out_buffer buffer = {0};
-    const struct text_span contents = record_key_unquote(json, &buffer);
-    bool matches = has_form(q, json.p, json.n) || has_form(q, contents.p, contents.n);
+    bool found =
+        visit(arg, (struct text_span){(const char *)key->record->key, key->record->key_len}) ||
+        (x != NULL && x->key != NULL &&
+         visit(arg, (struct text_span){(const char *)x->key, x->key_len}));
+    for (size_t i = 0; i < 2 && !found; i++) {
+        found = decoded[i].p != NULL &&
+                (visit(arg, decoded[i]) || visit(arg, record_key_unquote(decoded[i], &buffer)));
+    }
     out_free(&buffer);
-    return matches;
+    return found;
 }
 
 struct text_span record_key_unquote(struct text_span json, struct out_buffer *buffer)

@@ -1,49 +1,42 @@
-/* Determines whether a shard still has the records that a query's rebuild reads again. Pure. */
+/* Determines whether streams still have the records from which a query's state is computed again,
+ * by a rebuild or a restart. Pure. */
 #ifndef SLUICE_COMMON_REPLAY_CHECK_H
 #define SLUICE_COMMON_REPLAY_CHECK_H
 
-#include <stdbool.h>
-#include <stdint.h>
+#include <jansson.h>
 
-#include "proto/batch.h"
-#include "sluice.pb-c.h"
+#include "client/common/request_series.h"
+#include "proto/util/err.h"
 
-/* Returns the request for a replay that begins at `from_ms`, or for 0 at the oldest record. */
-static inline Sluice__Position replay_make_request(uint32_t shard, uint64_t from_ms)
-{
-    Sluice__Position m = SLUICE__POSITION__INIT;
-    m.shard = shard;
-    m.accepts = BATCH_ACCEPTS_SPARSE;
-    m.kind = from_ms != 0 ? SLUICE__POSITION__KIND__AT_TIME : SLUICE__POSITION__KIND__TRIM_HORIZON;
-    m.time_ms = from_ms;
-    return m;
-}
+enum replay_state { REPLAY_COMPLETE, REPLAY_EXPIRED, REPLAY_COMPACTED, REPLAY_UNKNOWN };
 
-/* Evaluates the reply. The replay of a changelog needs no records that compaction has removed. */
-static inline bool replay_is_complete(const Sluice__PositionReply *p, uint64_t from_ms,
-                                      bool is_changelog)
-{
-    bool has_start = p->offset == 0 || (from_ms != 0 && p->offset > p->first_offset) ||
-                     (p->previous_ms != 0 && p->previous_ms < from_ms);
-    return has_start && (p->absent == 0 || is_changelog);
-}
+struct replay_check {
+    struct request_series series;
+    /* The caller sets these, which must stay valid. */
+    const char *account; /* NULL: the client's */
+    /* As in the preview of an edit: objects with "stream", "from_ms", "changelog", "added" and
+     * "replaces_state". */
+    const json_t *sources;
+    const json_t *positions; /* of the snapshot from which the rebuild starts, or NULL */
 
-/* Returns true if the replay reads records from before a shard's creation. */
-static inline bool replay_needs_parents(uint64_t created_s, uint64_t from_ms)
-{
-    return (created_s + 1) * 1000 > from_ms;
-}
+    enum replay_state *states; /* the result: one for each source */
 
-static inline bool replay_has_all_parents(const Sluice__StreamInfo *info,
-                                          const Sluice__ShardInfo *shard)
-{
-    size_t found = 0;
-    for (size_t i = 0; i < info->n_shards && found < shard->n_parents; i++) {
-        for (size_t k = 0; k < shard->n_parents; k++) {
-            found += info->shards[i]->shard == shard->parents[k];
-        }
-    }
-    return found == shard->n_parents;
-}
+    size_t source, shard;        /* indexes of those being checked */
+    Sluice__StreamReply *stream; /* that source, once it is described */
+    Sluice__StreamDescribe describe;
+    Sluice__Position position;
+};
+
+/* Prepares the series. */
+void replay_check_init(struct replay_check *c);
+/* Also accepts a zeroed check. */
+void replay_check_deinit(struct replay_check *c);
+/* Returns true and fills `err` if a source may lack records for state that is discarded. */
+bool replay_check_finds_loss(const struct replay_check *c, char err[ERR_MAX]);
+
+/* Returns the sources of the state that a restart discards. The caller releases them. */
+json_t *replay_list_restart_sources(const Sluice__JobInfo *job);
+/* Returns true if the query may read a stream from its oldest record, whatever its start is. */
+bool replay_may_read_changelog(const Sluice__Query *q);
 
 #endif

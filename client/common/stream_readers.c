@@ -16,11 +16,13 @@
 #include "proto/utf8.h"
 #include "proto/util/str.h"
 
-enum { LIST_PAGE = 1000, NAME_SHOWN_MAX = 255, DETAIL_MAX = 64, POSITION_TIMEOUT_MS = 5000 };
+enum { LIST_PAGE = 1000, NAME_SHOWN_MAX = 255, DETAIL_MAX = 64, REQUEST_TIMEOUT_MS = 5000 };
+enum { KCL_POLL_MS = 1000, ELECTION_MS = 5000, ELECTION_POLL_MS = 200 };
 
 /* The steps, in their order. A page of applications or groups is followed by a request for each of
  * its entries, and then by the next page. */
 enum readers_step {
+    STEP_INSTANCES, /* the only step for an application */
     STEP_STREAM,
     STEP_JOBS,
     STEP_APPLICATIONS,
@@ -39,6 +41,8 @@ struct registered_consumer {
 };
 
 struct readers_check {
+    struct request_series series;
+    enum readers_scope scope;
     char *account, *stream;
     enum readers_step step;
     char *after;            /* the last name of the previous page */
@@ -48,7 +52,7 @@ struct readers_check {
     size_t n_shards;
     uint32_t n_registered; /* by the stream's description */
     bool is_migrating;
-    uint64_t waited_ms; /* for the current application, including the next request's delay */
+    uint64_t waited_ms; /* for leaders or an application, including the next request's delay */
     struct registered_consumer *consumers;
     size_t n_consumers;
     union {
@@ -152,7 +156,42 @@ static void go_to(struct readers_check *c, enum readers_step step, const char *a
     free(c->after);
     c->after = copy;
     c->step = step;
+    c->waited_ms = 0;
     set_page(c, NULL);
+}
+
+/* ---- the stream ---- */
+
+static bool is_node_down(const Sluice__StreamReply *r, uint32_t node)
+{
+    for (size_t i = 0; i < r->n_nodes; i++) {
+        if (r->nodes[i]->id == node) {
+            return r->nodes[i]->state == SLUICE__NODE_INFO__STATE__DEAD;
+        }
+    }
+    return true;
+}
+
+/* Older nodes list a leader that has died. */
+static void count_stopped_shards(const Sluice__StreamReply *r, struct stream_readers *found)
+{
+    const Sluice__StreamInfo *s = r->stream;
+    found->stopped = found->stopped_with_copy = 0;
+    if (s == NULL || s->status == SLUICE__STREAM_INFO__STATUS__CREATING ||
+        s->status == SLUICE__STREAM_INFO__STATUS__DELETING) {
+        return;
+    }
+    for (size_t i = 0; i < s->n_shards; i++) {
+        const Sluice__ShardInfo *shard = s->shards[i];
+        if (is_node_down(r, shard->leader)) {
+            size_t k = 0;
+            while (k < shard->n_replicas && is_node_down(r, shard->replicas[k])) {
+                k++;
+            }
+            found->stopped++;
+            found->stopped_with_copy += k < shard->n_replicas;
+        }
+    }
 }
 
 static void on_stream(struct readers_check *c, const Sluice__StreamInfo *info)
@@ -165,6 +204,18 @@ static void on_stream(struct readers_check *c, const Sluice__StreamInfo *info)
         c->shards[c->n_shards - 1 - i] = info->shards[i]->shard;
     }
     go_to(c, STEP_JOBS, "");
+}
+
+static void on_description(struct readers_check *c, const Sluice__StreamReply *reply)
+{
+    count_stopped_shards(reply, &c->result);
+    if (c->result.stopped > 0 && c->waited_ms < ELECTION_MS) {
+        c->waited_ms += ELECTION_POLL_MS;
+    } else if (c->scope == READERS_ALL) {
+        on_stream(c, reply->stream);
+    } else {
+        go_to(c, STEP_DONE, "");
+    }
 }
 
 static bool job_writes(const Sluice__JobInfo *job, const char *stream)
@@ -214,7 +265,10 @@ static void select_application(struct readers_check *c)
     }
 }
 
-bool readers_kcl_may_have_stopped(const Sluice__ApplicationInfo *info, uint64_t waited_ms)
+/* A KCL does not give up its leases when it stops, so its instances stay listed for a while. Before
+ * they prevent a deletion, they are polled until one renews a lease or none is listed. Returns true
+ * if neither has happened in the `waited_ms` since the first poll. */
+static bool kcl_may_have_stopped(const Sluice__ApplicationInfo *info, uint64_t waited_ms)
 {
     for (size_t i = 0; i < info->n_workers; i++) {
         if (info->workers[i]->seen_ms_ago < waited_ms) {
@@ -234,8 +288,8 @@ static void on_application(struct readers_check *c, const Sluice__ApplicationInf
         info != NULL && str_in_list(c->stream, (const char *const *)info->streams, info->n_streams);
     bool may_read = live > 0 && info->may_read;
     bool is_refused = c->result.active.n > 0 || c->result.unknown[0] != '\0';
-    if ((reads || may_read) && !is_refused && readers_kcl_may_have_stopped(info, c->waited_ms)) {
-        c->waited_ms += READERS_POLL_MS;
+    if ((reads || may_read) && !is_refused && kcl_may_have_stopped(info, c->waited_ms)) {
+        c->waited_ms += KCL_POLL_MS;
         return;
     }
     if (reads) {
@@ -249,6 +303,31 @@ static void on_application(struct readers_check *c, const Sluice__ApplicationInf
     }
     c->index++;
     select_application(c);
+}
+
+static void on_instances(struct readers_check *c, const Sluice__ApplicationInfo *info)
+{
+    if (info != NULL && kcl_may_have_stopped(info, c->waited_ms)) {
+        c->waited_ms += KCL_POLL_MS;
+        return;
+    }
+    c->result.instances = info != NULL ? (unsigned)info->n_workers : 0;
+    go_to(c, STEP_DONE, "");
+}
+
+static void on_instances_failure(struct readers_check *c, int code, const char *message)
+{
+    /* Kafka's coordinators deny this request to everyone. The deletion reports a wrong name. */
+    bool is_denied = code == SLUICE_E_DENIED;
+    if (is_denied ? internal_stream_is(c->stream, INTERNAL_APPLICATION)
+                  : code != SLUICE_E_NOT_FOUND) {
+        c->result.lacks_permission = is_denied;
+        snprintf(c->result.unknown, READERS_TEXT_MAX,
+                 "cannot check for live consumer instances (%.256s)",
+                 message[0] != '\0' ? message : sluice_error_text(code));
+        sanitize_text(c->result.unknown);
+    }
+    go_to(c, STEP_DONE, "");
 }
 
 /* ---- Kafka groups ---- */
@@ -400,11 +479,16 @@ static enum frame_kind prepare_group_request(struct readers_check *c)
 static enum frame_kind prepare_request(struct readers_check *c, struct sluice_call_options *o)
 {
     switch (c->step) {
+    case STEP_INSTANCES:
+        sluice__application__init(&c->request.application);
+        o->stream = c->stream;
+        return FRAME_APPLICATION;
     case STEP_STREAM:
         sluice__stream_describe__init(&c->request.describe);
         c->request.describe.account = c->account;
         c->request.describe.name = c->stream;
-        c->request.describe.fresh = true;
+        c->request.describe.fresh = c->request.describe.leaders = true;
+        o->timeout_ms = c->scope == READERS_NONE ? REQUEST_TIMEOUT_MS : 0;
         return FRAME_STREAM_DESCRIBE;
     case STEP_JOBS:
         sluice__job_list__init(&c->request.jobs);
@@ -436,31 +520,36 @@ static enum frame_kind prepare_request(struct readers_check *c, struct sluice_ca
         c->request.position.kind = SLUICE__POSITION__KIND__LATEST; /* only the leader replies */
         c->request.position.shard = o->shard = c->shards[c->index];
         o->stream = c->stream;
-        o->timeout_ms = POSITION_TIMEOUT_MS;
+        o->timeout_ms = REQUEST_TIMEOUT_MS;
         return FRAME_POSITION;
     }
 }
 
-bool readers_check_next(struct readers_check *c, struct readers_request *out)
+static bool next_readers_request(struct request_series *s, struct series_request *out)
 {
+    struct readers_check *c = container_of(s, struct readers_check, series);
     if (c->step == STEP_CONSUMERS && c->n_registered == 0) {
         on_consumers(c, NULL);
     }
     if (c->step == STEP_DONE) {
         return false;
     }
-    *out = (struct readers_request){.message = (const ProtobufCMessage *)&c->request};
+    *out = (struct series_request){.message = (const ProtobufCMessage *)&c->request};
     out->kind = prepare_request(c, &out->options);
-    if (c->step == STEP_APPLICATION && c->waited_ms > 0) {
-        out->delay_ms = READERS_POLL_MS;
-        out->notice = c->waited_ms == READERS_POLL_MS ? READERS_WAIT_NOTICE : NULL;
+    if (c->waited_ms > 0) {
+        out->delay_ms = c->step == STEP_STREAM ? ELECTION_POLL_MS : KCL_POLL_MS;
+    }
+    if (c->waited_ms == KCL_POLL_MS && c->step != STEP_STREAM) {
+        out->notice = "waiting until a KCL application renews its leases, or they expire";
     }
     return true;
 }
 
 static void on_stream_failure(struct readers_check *c, int code, const char *message)
 {
-    if (code == SLUICE_E_DENIED) {
+    if (c->scope == READERS_NONE) {
+        go_to(c, STEP_DONE, "");
+    } else if (code == SLUICE_E_DENIED) {
         note_denial(c, "Kafka groups");
         note_denial(c, "registered consumers");
         note_denial(c, "applications"); /* a KCL's description omits the stream */
@@ -475,6 +564,9 @@ static void on_stream_failure(struct readers_check *c, int code, const char *mes
 static void on_failure(struct readers_check *c, int code, const char *message)
 {
     switch (c->step) {
+    case STEP_INSTANCES:
+        on_instances_failure(c, code, message);
+        break;
     case STEP_STREAM:
         on_stream_failure(c, code, message);
         break;
@@ -506,17 +598,21 @@ static void on_failure(struct readers_check *c, int code, const char *message)
     }
 }
 
-void readers_check_reply(struct readers_check *c, int code, const char *message,
-                         const ProtobufCMessage *reply)
+static void accept_readers_reply(struct request_series *s, int code, const char *message,
+                                 const ProtobufCMessage *reply)
 {
+    struct readers_check *c = container_of(s, struct readers_check, series);
     sluice_assert(c->step != STEP_DONE);
     if (code != 0) {
         on_failure(c, code, message);
         return;
     }
     switch (c->step) {
+    case STEP_INSTANCES:
+        on_instances(c, ((const Sluice__ApplicationReply *)reply)->application);
+        break;
     case STEP_STREAM:
-        on_stream(c, ((const Sluice__StreamReply *)reply)->stream);
+        on_description(c, (const Sluice__StreamReply *)reply);
         break;
     case STEP_JOBS:
         on_jobs(c, (const Sluice__JobListReply *)reply);
@@ -543,12 +639,15 @@ void readers_check_reply(struct readers_check *c, int code, const char *message,
     }
 }
 
-struct readers_check *readers_check_open(const char *account, const char *stream)
+struct readers_check *readers_check_open(const char *account, const char *stream,
+                                         enum readers_scope scope)
 {
     struct readers_check *c = xcalloc(1, sizeof *c);
+    c->series = (struct request_series){next_readers_request, accept_readers_reply};
+    c->scope = scope;
     c->account = xstrdup(account);
     c->stream = xstrdup(stream);
-    go_to(c, STEP_STREAM, "");
+    go_to(c, scope == READERS_INSTANCES ? STEP_INSTANCES : STEP_STREAM, "");
     return c;
 }
 
@@ -564,6 +663,11 @@ void readers_check_close(struct readers_check *c)
     free(c->stream);
     free(c->account);
     free(c);
+}
+
+struct request_series *readers_check_series(struct readers_check *c)
+{
+    return &c->series;
 }
 
 const struct stream_readers *readers_check_result(const struct readers_check *c)

@@ -1,20 +1,16 @@
-/* Finds who reads a stream and which jobs write to it, before the command line or the console
- * deletes it. Pure.
+/* Finds what prevents the deletion of a stream, view, log group or application: its readers, and
+ * shards without a leader. It also finds the jobs that write to a stream. Pure.
  *
- * The check is a series of ordinary requests, which its user sends on behalf of the caller. It
- * therefore shows only what the caller may see, and works with nodes of every version.
- *
- *   struct readers_request request;
- *   while (readers_check_next(check, &request)) {
- *       ... send it, then call readers_check_reply()
- *   } */
+ * The check is a series of ordinary requests. It therefore shows only what the caller may see, and
+ * works with nodes of every version. */
 #ifndef SLUICE_COMMON_STREAM_READERS_H
 #define SLUICE_COMMON_STREAM_READERS_H
 
 #include <stdbool.h>
 #include <stdint.h>
 
-#include "client/sluice.h"
+#include "client/common/request_series.h"
+#include "proto/util/strbuf.h"
 
 enum { READERS_NAMED_MAX = 20, READERS_TEXT_MAX = 512 };
 
@@ -36,37 +32,40 @@ struct stream_readers {
     /* Why there may be further readers, such as "cannot list the jobs that may read it (...)". It
      * is empty if no request has failed, and no running KCL may be reading the stream. */
     char unknown[READERS_TEXT_MAX];
-    /* What the caller lacks the permission to check, such as "jobs, Kafka groups", or empty. */
+    bool lacks_permission; /* that is the reason for `unknown` */
+    /* The kinds of a stream's readers that the caller may not check, such as "jobs, Kafka groups".
+     * They do not prevent the deletion, because few users may list all of these. */
     char denied[READERS_TEXT_MAX];
+    unsigned instances; /* the live ones of an application */
+    /* Shards without a leader. The backup lacks their latest records, which the replicas on running
+     * nodes may still have. */
+    unsigned stopped, stopped_with_copy;
 };
 
-/* A KCL does not give up its leases when it stops, so its instances stay listed for a while. Before
- * they prevent a deletion, they are polled until one renews a lease or none is listed. Returns true
- * if neither has happened in the `waited_ms` since the first poll. */
-bool readers_kcl_may_have_stopped(const Sluice__ApplicationInfo *info, uint64_t waited_ms);
-enum { READERS_POLL_MS = 1000 };
-#define READERS_WAIT_NOTICE "waiting until a KCL application renews its leases, or they expire"
-
-/* Valid until the next call of readers_check_reply(). */
-struct readers_request {
-    enum frame_kind kind;
-    const ProtobufCMessage *message;
-    struct sluice_call_options options;
-    /* Wait so long before sending it. Otherwise a KCL that has just stopped counts as running. */
-    unsigned delay_ms;
-    const char *notice; /* for the user before the first delay, and otherwise NULL */
+enum readers_scope {
+    READERS_ALL,      /* of a stream, and its shards */
+    READERS_NONE,     /* only its shards; none are found if it cannot be described */
+    READERS_INSTANCES /* of the application that has this hidden stream */
 };
 
 struct readers_check;
 
 /* Copies the names. An empty account means the client's. */
-struct readers_check *readers_check_open(const char *account, const char *stream);
+struct readers_check *readers_check_open(const char *account, const char *stream,
+                                         enum readers_scope scope);
 void readers_check_close(struct readers_check *c);
-/* Fills in the next request. Returns false if the check is complete. */
-bool readers_check_next(struct readers_check *c, struct readers_request *out);
-/* Accepts the outcome of that request: 0 and the reply, or a SLUICE_E_ code and its message. */
-void readers_check_reply(struct readers_check *c, int code, const char *message,
-                         const ProtobufCMessage *reply);
+/* Without the series' delays, a KCL that has just stopped counts as running, and a shard that is
+ * electing a leader as stopped. */
+struct request_series *readers_check_series(struct readers_check *c);
 const struct stream_readers *readers_check_result(const struct readers_check *c);
+
+/* ---- deletion_refusal.c ---- */
+
+/* Returns true if only force may delete the object, and appends the reason and the remedy to `out`.
+ * The caller can continue that with ", or use --force". */
+bool readers_prevent_deletion(const struct stream_readers *found, const char *noun,
+                              const char *name, struct strbuf *out);
+/* Appends the first few descriptions. */
+void readers_list_append(const struct reader_list *list, struct strbuf *out);
 
 #endif

@@ -1,7 +1,7 @@
 /* work_decode.c: decodes a page of records for the console, so that no node parses them. */
 #include <stdlib.h>
 
-#include "client/formats/formats_message.h"
+#include "client/formats/key_decoder.h"
 #include "client/worker/work_impl.h"
 #include "proto/utf8.h"
 
@@ -10,6 +10,7 @@ enum { ERROR_BYTES_MAX = 400, DECODED_BYTES_MAX = 2 << 20 };
 struct page_decoding {
     struct work_task *task;
     struct format_decoder *decoder;
+    struct key_decoder keys;
     size_t bytes_left;
     bool outage; /* a schema was unavailable, so waiting for more would exceed the deadline */
 };
@@ -47,6 +48,28 @@ static struct text_span span_of(ProtobufCBinaryData bytes, bool is_null)
     return (struct text_span){is_null ? NULL : bytes.len > 0 ? (char *)bytes.data : "", bytes.len};
 }
 
+static void set_error(Sluice__RecordsDecodeReply__Record *out, const char *reason, bool invalid)
+{
+    out->error = copy_start((struct text_span){reason, strlen(reason)}, ERROR_BYTES_MAX);
+    out->invalid = invalid;
+}
+
+/* A record without a value has the converted form of its key in place of one, for searches. */
+static void decode_key(struct page_decoding *p, struct text_span key,
+                       Sluice__RecordsDecodeReply__Record *out)
+{
+    const struct format_schema_source source = {get_page_schema, p};
+    struct key_decoding decoded;
+    char err[ERR_MAX];
+    bool has_schemas = key_decoder_decode(&p->keys, &source, key, &decoded, err);
+    if (!has_schemas ||
+        (decoded.reason != NULL && p->keys.displayed != NULL && decoded.displayed.p == NULL)) {
+        set_error(out, decoded.reason, has_schemas);
+    }
+    set_decoded(p, decoded.displayed, &out->key, &out->truncated);
+    set_decoded(p, decoded.converted, &out->value, &out->truncated);
+}
+
 static void decode_record(struct page_decoding *p, const Sluice__RecordsDecode__Record *in,
                           Sluice__RecordsDecodeReply__Record *out)
 {
@@ -58,9 +81,7 @@ static void decode_record(struct page_decoding *p, const Sluice__RecordsDecode__
     char err[ERR_MAX];
     enum format_outcome outcome = format_decode_from(p->decoder, &source, &record, &result, err);
     if (outcome != FORMAT_ROW && outcome != FORMAT_DELETE) {
-        out->error =
-            copy_start((struct text_span){result.reason, strlen(result.reason)}, ERROR_BYTES_MAX);
-        out->invalid = outcome != FORMAT_NEEDS_SCHEMA;
+        set_error(out, result.reason, outcome != FORMAT_NEEDS_SCHEMA);
         return;
     }
     if (formats->keys != SLUICE__RECORD_FORMATS__ENCODING__PLAIN) {
@@ -78,8 +99,10 @@ void work_decode_run(struct work_task *t)
     char err[ERR_MAX];
     struct page_decoding page = {
         .task = t, .decoder = format_decoder_open(&spec, err), .bytes_left = DECODED_BYTES_MAX};
-    if (page.decoder == NULL) {
+    if (page.decoder == NULL || !key_decoder_open(&page.keys, m->formats, err)) {
         work_set_error(t, SLUICE_E_INVALID, "%s", err);
+        key_decoder_close(&page.keys);
+        format_decoder_close(page.decoder);
         return;
     }
     Sluice__RecordsDecodeReply *reply = xmalloc(sizeof *reply);
@@ -89,11 +112,17 @@ void work_decode_run(struct work_task *t)
         reply->records[i] = xmalloc(sizeof *reply->records[i]);
         sluice__records_decode_reply__record__init(reply->records[i]);
         reply->n_records++;
-        decode_record(&page, m->records[i], reply->records[i]);
+        const Sluice__RecordsDecode__Record *r = m->records[i];
+        if (r->null_value) {
+            decode_key(&page, span_of(r->key, r->null_key), reply->records[i]);
+        } else {
+            decode_record(&page, r, reply->records[i]);
+        }
     }
     Sluice__WorkDone result = SLUICE__WORK_DONE__INIT;
     result.decode = reply;
     work_set_large_result(t, &result);
     sluice__records_decode_reply__free_unpacked(reply, NULL);
+    key_decoder_close(&page.keys);
     format_decoder_close(page.decoder);
 }

@@ -6,7 +6,6 @@
 
 #include "proto/base.h"
 #include "proto/error.h"
-#include "proto/internal_stream.h"
 #include "proto/message.h"
 #include "proto/requests.h"
 #include "proto/unpack.h"
@@ -17,13 +16,13 @@
 #include "server/console/console_impl.h"
 #include "server/console/job_build.h"
 #include "server/console/job_kinds.h"
+#include "server/console/losses.h"
 #include "client/common/message_json.h"
 #include "server/control/controller.h"
 #include "server/control/lane_control.h"
 #include "server/native/activity.h"
 #include "server/native/connection.h"
 #include "server/state/cluster_map.h"
-#include "server/state/map/map_view.h"
 #include "server/work/work.h"
 #include "sluice.pb-c.h"
 
@@ -34,10 +33,10 @@ struct api_call {
     uint8_t kind;
     ProtobufCMessage *message;
     bool changes_shard; /* the request changes a shard, so it is written to the audit log */
-    struct lane_control *control; /* the controller request in flight, or NULL */
-    struct work_call *work;       /* the worker request in flight, or NULL */
-    struct readers_call *readers; /* the checks for losses, or NULL */
-    struct update_check *update;
+    struct lane_control *control;  /* the controller request in flight, or NULL */
+    struct work_call *work;        /* the worker request in flight, or NULL */
+    struct loss_check *check;      /* or NULL */
+    char stream[NAME_MAX_LEN + 1]; /* of an APPLICATION_RESET that waits for the check */
 };
 
 static void api_call_free(void *arg)
@@ -49,8 +48,7 @@ static void api_call_free(void *arg)
     if (a->work != NULL) {
         work_cancel(a->work);
     }
-    readers_call_free(a->readers);
-    update_check_free(a->update);
+    loss_check_free(a->check);
     if (a->message != NULL) {
         protobuf_c_message_free_unpacked(a->message, NULL);
     }
@@ -206,65 +204,17 @@ static int authorize_locally(const struct console_call *k, uint8_t kind, const P
     return code;
 }
 
-/* ---- losses ---- */
-
-/* Returns the job change if it is of this kind, concerns a query, and is not forced. */
-static const Sluice__JobChange *get_query_change(const struct api_call *a,
-                                                 Sluice__JobChange__Change change)
-{
-    const Sluice__JobChange *m = (const Sluice__JobChange *)a->message;
-    bool matches = a->kind == FRAME_JOB_CHANGE && m->change == change && !m->force &&
-                   m->job != NULL && m->job->kind == SLUICE__JOB_KIND__QUERY;
-    return matches ? m : NULL;
-}
-
-/* Returns the stream that the request deletes without "force", or NULL. */
-static const struct map_stream *find_deleted_stream(const struct api_call *a,
-                                                    const struct cluster_map *map)
-{
-    const Sluice__StreamDelete *m = (const Sluice__StreamDelete *)a->message;
-    if (a->kind == FRAME_STREAM_DELETE && !m->force) {
-        return cluster_map_stream(map, m->account, m->name);
-    }
-    const Sluice__JobChange *change = get_query_change(a, SLUICE__JOB_CHANGE__CHANGE__DELETE);
-    const struct map_stream *table =
-        change != NULL ? cluster_map_stream(map, change->account, change->job->name) : NULL;
-    return map_stream_is_owned_view(table) ? table : NULL;
-}
-
-/* Runs the checks that the command line makes on the client, because the controller knows neither
- * a stream's readers nor a query's plan. The controller checks the backup itself. */
 static void check_losses_and_send(struct api_call *a)
 {
-    struct console_call *k = a->call;
-    const struct cluster_map *map = k->console->lane->map;
-    const struct loss_check_result send = {send_to_controller, a};
-    const struct map_stream *deleted = map != NULL ? find_deleted_stream(a, map) : NULL;
-    const Sluice__JobChange *update =
-        map != NULL ? get_query_change(a, SLUICE__JOB_CHANGE__CHANGE__UPDATE) : NULL;
-    bool is_application =
-        deleted != NULL && internal_stream_is(deleted->name, INTERNAL_APPLICATION);
-    bool has_readers = deleted != NULL && deleted->status != STREAM_DELETING &&
-                       (is_application || !map_stream_hidden(deleted));
+    const struct checked_request q = {
+        .kind = a->kind, .message = a->message, .proceed = send_to_controller, .arg = a};
     struct rights_asked asked = {0};
     char err[ERR_MAX];
-    if ((!has_readers && update == NULL) ||
-        authorize_locally(k, a->kind, a->message, NULL, &asked, err) != 0) {
-        send_to_controller(a);
-    } else if (update != NULL) {
-        a->update = update_check_start(k, update, send);
-        if (a->update == NULL) {
-            send_to_controller(a);
-        }
-    } else if (console_client(k) == NULL) {
-        return;
-    } else if (is_application) {
-        a->readers = instances_check_start(k, deleted->name, send);
-        if (a->readers == NULL) {
-            console_fail(k, SLUICE_E_BUSY, NULL, NULL);
-        }
+    if (loss_check_applies(a->call, &q) &&
+        authorize_locally(a->call, a->kind, a->message, NULL, &asked, err) == 0) {
+        loss_check_start(a->call, &q, &a->check);
     } else {
-        a->readers = readers_check_start(k, deleted->account, deleted->name, send);
+        send_to_controller(a);
     }
 }
 
@@ -411,6 +361,27 @@ static void send_by_client(struct api_call *a, const char *stream, uint32_t shar
     }
 }
 
+static void send_reset(void *arg)
+{
+    struct api_call *a = arg;
+    send_by_client(a, a->stream, 0, "");
+}
+
+static void check_losses_and_reset(struct api_call *a, const char *stream)
+{
+    const struct checked_request q = {.kind = a->kind,
+                                      .message = a->message,
+                                      .stream = a->stream,
+                                      .proceed = send_reset,
+                                      .arg = a};
+    snprintf(a->stream, sizeof a->stream, "%s", stream);
+    if (!loss_check_applies(a->call, &q)) {
+        send_by_client(a, stream, (uint32_t)console_number(a->call, "shard", 0), "");
+    } else if (shard_request_allowed(a, stream)) {
+        loss_check_start(a->call, &q, &a->check);
+    }
+}
+
 static bool input_has(const struct console_call *k, const char *name)
 {
     const json_t *v = json_object_get(k->input, name);
@@ -485,6 +456,13 @@ void api_request(struct console_call *k, const char *name)
         console_fail(k, SLUICE_E_INVALID, "'payload' must be a string", NULL);
         return;
     }
+    /* ApplicationReset has no such field, because only this API checks it for losses. */
+    const json_t *force =
+        kind == FRAME_APPLICATION_RESET ? json_object_get(k->input, "force") : NULL;
+    const bool checks_reset = kind == FRAME_APPLICATION_RESET && !json_is_true(force);
+    if (json_is_boolean(force)) {
+        json_object_del(k->input, "force");
+    }
     struct api_call *a = xcalloc(1, sizeof *a);
     *a = (struct api_call){.call = k, .kind = kind};
     k->work = a;
@@ -503,6 +481,8 @@ void api_request(struct console_call *k, const char *name)
         }
         if (i->control) {
             check_losses_and_send(a);
+        } else if (checks_reset && json_is_string(stream)) {
+            check_losses_and_reset(a, json_string_value(stream));
         } else if (kind == FRAME_JOB_STATUS) {
             request_job_status_here(a);
         } else if (kind == FRAME_STATEMENT || kind == FRAME_INVOKE ||

@@ -6,7 +6,7 @@
  *   sign_on.c         sign-in through an OpenID Connect provider
  *   api.c             requests of the native protocol
  *   records.c         reading records and putting one
- *   readers.c         who reads a stream, before it is deleted
+ *   readers.c         who reads a stream
  *   audit.c           the node's audit log
  *   jobs.c            state and logs that workers report for jobs
  *   job_build.c       settings of jobs and connections from the values of a form
@@ -95,6 +95,8 @@ const struct map_stream *console_stream(struct console_call *k, const char *name
 /* Returns the call's client, which sends requests on behalf of the caller and lives as long as the
  * call. Returns NULL if the call has failed. */
 struct front_client *console_client(struct console_call *k);
+/* Like it, if the call has no client yet and concerns the streams of `account`. */
+struct front_client *console_client_for_account(struct console_call *k, const char *account);
 /* Sets the members "partition" and "kafka_offset" of a record in the caller's stream, unless this
  * node's map lacks them. */
 void console_add_kafka_position(const struct console_call *k, const char *stream,
@@ -129,27 +131,6 @@ void put_request(struct console_call *k);
 void console_job_request(struct console_call *k);
 void audit_request(struct console_call *k);
 void stream_readers_request(struct console_call *k);
-
-/* A check for losses either responds to the call, or calls `proceed`. Neither happens before its
- * start has returned. It must be freed with the call. */
-struct loss_check_result {
-    void (*proceed)(void *arg);
-    void *arg;
-};
-/* Checks that a stream has no running readers. k->client must exist. */
-struct readers_call *readers_check_start(struct console_call *k, const char *account,
-                                         const char *stream, struct loss_check_result result);
-/* Checks the same for the instances of an application. Returns NULL if the node is too busy. */
-struct readers_call *instances_check_start(struct console_call *k, const char *stream,
-                                           struct loss_check_result result);
-void readers_call_free(struct readers_call *r);
-
-/* ---- update_check.c ---- */
-/* Checks that an update keeps a query's state, or can rebuild it. Returns NULL if that is evident.
- * `change` must stay valid. */
-struct update_check *update_check_start(struct console_call *k, const Sluice__JobChange *change,
-                                        struct loss_check_result result);
-void update_check_free(struct update_check *x);
 
 /* ---- job_build.c, query_plan.c ---- */
 void job_build_request(struct console_call *k);

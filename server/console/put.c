@@ -1,13 +1,14 @@
 /* Serves /api/put, which stores one record. Its extras are either JSON in "extras"
  * (client/common/extras_json.h), or "extras_packed" as in a dead letter.
- * "replay_of" adds the header of client/common/replay_mark.h. */
+ * "replay_of" adds the header of client/common/replay_mark.h. A tombstone is stored once
+ * for each partition that has its key, unless it is a dead letter or "search" is "hash". */
 #include <stdlib.h>
 
 #include "client/common/extras_json.h"
 #include "client/common/replay_mark.h"
 #include "proto/base.h"
 #include "proto/base64.h"
-#include "server/console/console_impl.h"
+#include "server/console/put_tombstone.h"
 #include "server/lane/traffic.h"
 #include "server/state/cluster_map.h"
 
@@ -18,6 +19,7 @@ struct console_put {
     struct sluice_producer *producer;
     struct strbuf key, data, packed, marked;
     struct extras_buffer buffer;
+    struct tombstone_search search; /* its first target is the one being written */
     bool sent;
 };
 
@@ -27,6 +29,7 @@ static void console_put_free(void *work)
     if (p->producer != NULL) {
         sluice_producer_close(p->producer);
     }
+    tombstone_search_close(&p->search);
     strbuf_free(&p->key);
     strbuf_free(&p->data);
     strbuf_free(&p->packed);
@@ -35,6 +38,8 @@ static void console_put_free(void *work)
     free(p);
 }
 
+static void try_put(struct sluice_producer *producer, void *user);
+
 static void put_done(const struct sluice_put_result *r, void *user)
 {
     struct console_put *p = user;
@@ -42,6 +47,10 @@ static void put_done(const struct sluice_put_result *r, void *user)
     char number[SEQNO_TEXT_MAX];
     if (r->code != 0) {
         console_fail(k, r->code, r->message, NULL);
+    } else if (p->search.targets != NULL && p->search.targets->next != NULL) {
+        p->search.targets = p->search.targets->next;
+        p->sent = false;
+        try_put(p->producer, p);
     } else {
         sluice_put_sequence(r, number);
         json_t *j = json_pack("{s:i,s:s,s:I,s:I}", "shard", (int)r->shard, "sequence", number,
@@ -57,10 +66,13 @@ static void try_put(struct sluice_producer *producer, void *user)
 {
     struct console_put *p = user;
     struct console_call *k = p->call;
-    const struct sluice_record r = {
+    struct sluice_record r = {
         .key = p->key.data, .key_len = p->key.len, .data = p->data.data, .data_len = p->data.len};
     if (p->sent || k->http == NULL) {
         return;
+    }
+    if (p->search.targets != NULL) {
+        tombstone_target_apply(p->search.targets, &r, &p->buffer.extras);
     }
     int code = sluice_producer_put_extras(producer, &r, &p->buffer.extras, put_done, p);
     p->sent = code == 0;
@@ -69,6 +81,26 @@ static void try_put(struct sluice_producer *producer, void *user)
         sluice_producer_error(producer, &err);
         console_fail(k, code, err, NULL);
     }
+}
+
+static void start_put(struct console_put *p)
+{
+    struct console_call *k = p->call;
+    const struct sluice_producer_options o = {
+        .delivery_timeout_ms = TIMEOUT_MS, .writable = try_put, .user = p};
+    int code = front_producer_open(k->client, console_text(k, "stream"), &o, &p->producer);
+    if (code != 0) {
+        console_fail(k, code, NULL, NULL);
+    } else {
+        traffic_charge(traffic_of(k->console->lane, &k->caller), QUOTA_BYTES_IN,
+                       p->key.len + p->data.len);
+        try_put(p->producer, p);
+    }
+}
+
+static void on_targets_found(struct tombstone_search *t)
+{
+    start_put(container_of(t, struct console_put, search));
 }
 
 /* Reads the member `name`, or decodes the member `encoded_name`. Returns false if the call has
@@ -118,13 +150,19 @@ void put_request(struct console_call *k)
         {"stream", CONSOLE_TEXT, 0, 0},        {"key", CONSOLE_TEXT, 0, 0},
         {"data", CONSOLE_TEXT, 0, 0},          {"key_base64", CONSOLE_TEXT, 0, 0},
         {"data_base64", CONSOLE_TEXT, 0, 0},   {"extras", CONSOLE_ANY, 0, 0},
-        {"extras_packed", CONSOLE_TEXT, 0, 0}, {"replay_of", CONSOLE_TEXT, 0, 0}};
+        {"extras_packed", CONSOLE_TEXT, 0, 0}, {"replay_of", CONSOLE_TEXT, 0, 0},
+        {"search", CONSOLE_TEXT, 0, 0}};
     if (!console_check_input(k, members, ARRAY_LEN(members))) {
         return;
     }
     if (!json_is_string(json_object_get(k->input, "data")) &&
         !json_is_string(json_object_get(k->input, "data_base64"))) {
         console_fail(k, SLUICE_E_INVALID, "'data' is missing", NULL);
+        return;
+    }
+    const char *search = console_text(k, "search");
+    if (search[0] != '\0' && strcmp(search, "all") != 0 && strcmp(search, "hash") != 0) {
+        console_fail(k, SLUICE_E_INVALID, "'search' must be all or hash", NULL);
         return;
     }
     if (k->console->read_only) {
@@ -150,14 +188,16 @@ void put_request(struct console_call *k)
         size <= s->settings.record_max) {
         replay_mark_set(&p->buffer.extras, original, &p->marked);
     }
-    const struct sluice_producer_options o = {
-        .delivery_timeout_ms = TIMEOUT_MS, .writable = try_put, .user = p};
-    int code = front_producer_open(client, s->name, &o, &p->producer);
-    if (code != 0) {
-        console_fail(k, code, NULL, NULL);
-    } else {
-        traffic_charge(traffic_of(k->console->lane, &k->caller), QUOTA_BYTES_IN,
-                       p->key.len + p->data.len);
-        try_put(p->producer, p);
+    const struct batch_extras *x = &p->buffer.extras;
+    if (!x->null_value || p->data.len > 0 || p->packed.len > 0 || strcmp(search, "hash") == 0) {
+        start_put(p);
+        return;
     }
+    p->search = (struct tombstone_search){
+        .call = k,
+        .stream = console_text(k, "stream"),
+        .key = x->key != NULL ? (struct text_span){(const char *)x->key, x->key_len}
+                              : (struct text_span){p->key.data, p->key.len},
+        .done = on_targets_found};
+    tombstone_search_start(&p->search);
 }

@@ -26,6 +26,7 @@
 #include "proto/base.h"
 #include "proto/error.h"
 #include "proto/frame.h"
+#include "proto/record_formats.h"
 #include "proto/utf8.h"
 #include "proto/util/err.h"
 #include "server/console/records_scan.h"
@@ -99,7 +100,7 @@ static void add_record(struct shard_scan *s, const struct scanned_record *scanne
         json_object_set_new(o, "sub", json_integer(scanned->sub));
         json_object_set_new(o, "subs", json_integer(scanned->subs));
     }
-    if (l->decoding != NULL) {
+    if (record_formats_are_encoded(records_decoding_get_formats(l->decoding))) {
         records_decoding_add(l->decoding, o, r, x);
     }
     json_array_append_new(l->records, o);
@@ -111,7 +112,10 @@ static bool read_record(struct shard_scan *s, const struct scanned_record *r, vo
     s->from_ms = s->from_ms > 0 ? min_u64(s->from_ms, r->time_ms) : r->time_ms;
     s->to_ms = max_u64(s->to_ms, r->time_ms);
     s->n_scanned++;
-    if (scan_filter_matches(s->scan, r)) {
+    bool matches = scan_filter_matches(s->scan, r);
+    if (matches && s->scan->key_search != NULL) {
+        s->scan->key_search->match(s->scan->key_search, s->shard, r);
+    } else if (matches) {
         add_record(s, r);
         s->n_added++;
     }
@@ -154,9 +158,9 @@ void scan_sort_records(struct record_scan *l)
     l->records = sorted;
 }
 
-static void record_scan_free(void *work)
+void record_scan_free(void *scan)
 {
-    struct record_scan *l = work;
+    struct record_scan *l = scan;
     for (unsigned i = 0; i < l->n; i++) {
         if (l->shards[i].fetch != NULL) {
             sluice_fetch_cancel(l->shards[i].fetch);
@@ -252,9 +256,13 @@ static void fetch_shard(struct shard_scan *s, uint64_t wait_ms)
     l->n_pending += code == 0;
 }
 
+static void continue_key_search(struct record_scan *l);
+
 static void respond(struct record_scan *l)
 {
-    if (l->code != 0) {
+    if (l->key_search != NULL) {
+        continue_key_search(l);
+    } else if (l->code != 0) {
         console_fail(l->call, l->code, l->err, NULL);
     } else {
         send_records(l);
@@ -316,7 +324,7 @@ static void on_position(const struct sluice_result *r, void *user)
     }
     if (l->n_pending == 0 && l->call->http != NULL) {
         if (l->code != 0) {
-            console_fail(l->call, l->code, l->err, NULL);
+            respond(l);
         } else {
             fetch_all(l, 0);
         }
@@ -355,7 +363,7 @@ static void resolve_start_offsets(struct record_scan *l)
 {
     Sluice__Position m = SLUICE__POSITION__INIT;
     struct console_call *k = l->call;
-    if (!parse_start_position(l, &m)) {
+    if (l->key_search == NULL && !parse_start_position(l, &m)) {
         return;
     }
     m.accepts = BATCH_ACCEPTS_SPARSE;
@@ -367,13 +375,15 @@ static void resolve_start_offsets(struct record_scan *l)
         m.shard = s->shard;
         l->n_pending++;
         console_hold(k);
-        if (front_call(l->client, FRAME_POSITION, &m.base, &o, on_position, s) != 0) {
+        int code = front_call(l->client, FRAME_POSITION, &m.base, &o, on_position, s);
+        if (code != 0) {
+            scan_fail(s, code, sluice_error_text(code));
             l->n_pending--;
             console_release(k);
         }
     }
     if (l->n_pending == 0 && k->http != NULL) {
-        send_records(l);
+        respond(l);
     }
     console_release(k);
 }
@@ -550,6 +560,50 @@ static bool validate_shards(const json_t *wanted, char err[ERR_MAX])
     return true;
 }
 
+static struct record_scan *open_scan(struct console_call *k, const struct map_stream *s,
+                                     struct key_search *search)
+{
+    struct record_scan *l = xcalloc(1, sizeof *l);
+    *l = (struct record_scan){.call = k,
+                              .client = k->client,
+                              .stream = xstrdup(s->name),
+                              .key_search = search,
+                              .limit = console_number(k, "limit", 100),
+                              .whole = json_is_true(json_object_get(k->input, "whole")),
+                              .records = json_array()};
+    l->decoding = records_decoding_open(k, s, l->whole ? UINT32_MAX : DATA_SHOWN_MAX);
+    l->deadline_ns = env_now_ns(k->console->lane->env) + (uint64_t)TIMEOUT_MS * 1000000;
+    scan_filter_open(l);
+    return l;
+}
+
+/* Searches the next group of shards, or reports the result. */
+static void continue_key_search(struct record_scan *l)
+{
+    const Sluice__StreamInfo *s = l->key_search->stream;
+    if (l->code != 0 || l->n_started == s->n_shards) {
+        l->responding = true;
+        l->key_search->done(l->key_search, l->code, l->err);
+        return;
+    }
+    l->n = 0;
+    while (l->n_started < s->n_shards &&
+           add_shard(l, s->shards[l->n_started]->shard, 0, UINT64_MAX)) {
+        l->n_started++;
+    }
+    l->searches = true;
+    l->per_shard = l->limit;
+    resolve_start_offsets(l);
+}
+
+struct record_scan *scan_find_key(struct console_call *k, const struct map_stream *s,
+                                  struct key_search *search)
+{
+    struct record_scan *l = open_scan(k, s, search);
+    continue_key_search(l);
+    return l;
+}
+
 void records_request(struct console_call *k)
 {
     static const struct console_member members[] = {{"stream", CONSOLE_TEXT, 0, 0},
@@ -579,20 +633,11 @@ void records_request(struct console_call *k)
     if (client == NULL) {
         return;
     }
-    struct record_scan *l = xcalloc(1, sizeof *l);
-    *l = (struct record_scan){.call = k,
-                              .client = client,
-                              .stream = xstrdup(s->name),
-                              .backward = is_from(k, "") || is_from(k, "newest"),
-                              .limit = console_number(k, "limit", 100),
-                              .wait_ms = console_number(k, "wait_ms", 0),
-                              .whole = json_is_true(json_object_get(k->input, "whole")),
-                              .records = json_array()};
-    l->decoding = records_decoding_open(k, s, l->whole ? UINT32_MAX : DATA_SHOWN_MAX);
-    scan_filter_open(l);
+    struct record_scan *l = open_scan(k, s, NULL);
+    l->backward = is_from(k, "") || is_from(k, "newest");
+    l->wait_ms = console_number(k, "wait_ms", 0);
     l->searches = scan_filter_is_set(l) && !has_offsets(wanted) && !is_from(k, "next") &&
                   !json_is_true(json_object_get(k->input, "partial"));
-    l->deadline_ns = env_now_ns(k->console->lane->env) + (uint64_t)TIMEOUT_MS * 1000000;
     k->work = l;
     k->end = record_scan_free;
     if (!select_shards(l, s, wanted)) {

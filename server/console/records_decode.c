@@ -49,7 +49,7 @@ struct records_decoding *records_decoding_open(struct console_call *k, const str
             ? sluice__stream_declaration__unpack(unpack_memory(), s->columns->n, s->columns->bytes)
             : NULL;
     struct records_decoding *d = NULL;
-    if (declared != NULL && record_formats_are_encoded(declared->formats)) {
+    if (declared != NULL && !record_formats_are_plain(declared->formats)) {
         d = open_decoding(k, s->account, s->name, declared->formats, shown_bytes);
     }
     sluice__stream_declaration__free_unpacked(declared, NULL);
@@ -177,7 +177,9 @@ static void on_decoded(void *arg, const struct work_result *r, const json_t *obj
             continue;
         }
         set_unless_empty(object, "decoded_key", reply->records[i]->key);
-        set_unless_empty(object, "decoded_data", reply->records[i]->value);
+        if (!d->request->records[i]->null_value) {
+            set_unless_empty(object, "decoded_data", reply->records[i]->value);
+        }
         set_unless_empty(object, "decode_error", reply->records[i]->error);
         if (reply->records[i]->truncated) {
             json_object_set_new(object, "decoded_truncated", json_true());

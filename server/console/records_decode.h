@@ -11,7 +11,7 @@
 struct records_decoding;
 struct work_result;
 
-/* Returns NULL if the stream's keys and values are plain. */
+/* Returns NULL if the stream declares no formats. */
 struct records_decoding *records_decoding_open(struct console_call *k, const struct map_stream *s,
                                                uint32_t shown_bytes);
 /* Returns an empty decoding for the stream of `d`. */
@@ -32,7 +32,7 @@ void records_decoding_remove(struct records_decoding *d, const json_t *object);
 bool records_decoding_exceeds(const struct records_decoding *d, size_t records, size_t bytes);
 
 /* Receives the worker's result and the records' objects, which stay as they are. It may close the
- * decoding. */
+ * decoding. For a record without data, the reply's value is the key as SQL converts it. */
 typedef void records_decoded_cb(void *arg, const struct work_result *r, const json_t *objects);
 /* Sends the records to a worker. Returns false, without calling `done`, if there are none. */
 bool records_decoding_submit(struct records_decoding *d, records_decoded_cb *done, void *arg);

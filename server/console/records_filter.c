@@ -74,12 +74,13 @@ void scan_filter_open(struct record_scan *l)
     const char *key = console_text(l->call, "key");
     const Sluice__RecordFormats *formats = records_decoding_get_formats(l->decoding);
     l->filter.text = console_text(l->call, "text");
-    if (key[0] != '\0') {
+    if (l->key_search != NULL) {
+        key_query_init_exact(&l->filter.key, l->key_search->key);
+    } else if (key[0] != '\0') {
         key_query_init(&l->filter.key, key,
                        json_is_true(json_object_get(l->call->input, "integer_keys")));
     }
-    l->filter.decodes_keys = key[0] != '\0' && formats != NULL &&
-                             formats->keys != SLUICE__RECORD_FORMATS__ENCODING__PLAIN;
+    l->filter.decodes_keys = l->filter.key.n > 0 && record_keys_are_decoded(formats);
     l->filter.decodes_values = l->filter.text[0] != '\0' && formats != NULL &&
                                formats->values != SLUICE__RECORD_FORMATS__ENCODING__PLAIN;
 }
@@ -103,40 +104,57 @@ bool scan_filter_needs_worker(const struct record_scan *l)
     return l->filter.decodes_keys || l->filter.decodes_values;
 }
 
-bool scan_filter_matches(struct record_scan *l, const struct scanned_record *r)
+/* Returns the worker's next result, or an empty one if that part is not decoded. */
+static const Sluice__RecordsDecodeReply__Record *take_decoded(struct record_scan *l, bool exists)
 {
     static const Sluice__RecordsDecodeReply__Record none =
         SLUICE__RECORDS_DECODE_REPLY__RECORD__INIT;
-    const Sluice__RecordsDecodeReply__Record *decoded =
-        l->filter.page != NULL ? l->filter.page->records[l->filter.next++] : &none;
-    const struct key_query *key = &l->filter.key;
-    const char *text = l->filter.text;
-    bool has_key =
-        key->n == 0 || key_query_matches_record(key, &r->record, r->extras) ||
-        (decoded->key[0] != '\0' &&
-         key_query_matches_decoded(key, (struct text_span){decoded->key, strlen(decoded->key)}));
-    return has_key && (strstr(decoded->value, text) != NULL ||
-                       memmem(r->record.data, r->record.data_len, text, strlen(text)) != NULL);
+    return exists ? l->filter.page->records[l->filter.next++] : &none;
+}
+
+static struct text_span span_unless_empty(const char *text)
+{
+    return (struct text_span){text[0] != '\0' ? text : NULL, strlen(text)};
+}
+
+bool scan_filter_matches(struct record_scan *l, const struct scanned_record *r)
+{
+    const Sluice__RecordsDecodeReply__Record *decoded = take_decoded(l, l->filter.decodes_keys);
+    const struct record_key key = {&r->record, r->extras, span_unless_empty(decoded->key),
+                                   span_unless_empty(decoded->value)};
+    const char *value = take_decoded(l, l->filter.decodes_values)->value, *text = l->filter.text;
+    return (l->filter.key.n == 0 || key_query_matches(&l->filter.key, &key)) &&
+           (strstr(value, text) != NULL ||
+            memmem(r->record.data, r->record.data_len, text, strlen(text)) != NULL);
 }
 
 /* ---- decoding ---- */
 
+static void add_part(struct shard_scan *s, const struct batch_record *r,
+                     const struct batch_extras *x)
+{
+    json_t *offset = json_pack("{s:I}", "offset", (json_int_t)r->offset);
+    if (!records_decoding_add(s->scan->filter.task, offset, r, x)) {
+        scan_fail(s, SLUICE_E_TOO_LARGE, "a record is too large to decode; use 'sluice get'");
+    }
+    json_decref(offset);
+}
+
+/* The key and the value are decoded separately, because only a key alone gets all of its forms. */
 static bool add_to_task(struct shard_scan *s, const struct scanned_record *r, void *arg)
 {
     (void)arg;
     struct record_scan *l = s->scan;
-    struct batch_record needed = r->record;
-    if (!l->filter.decodes_keys) {
-        needed.key = (const uint8_t *)BATCH_NO_KEY;
-        needed.key_len = strlen(BATCH_NO_KEY);
+    struct batch_record key = r->record, value = r->record;
+    key.data_len = 0;
+    value.key = (const uint8_t *)BATCH_NO_KEY;
+    value.key_len = strlen(BATCH_NO_KEY);
+    if (l->filter.decodes_keys) {
+        add_part(s, &key, r->extras);
     }
-    needed.data_len = l->filter.decodes_values ? needed.data_len : 0;
-    json_t *offset = json_pack("{s:I}", "offset", (json_int_t)needed.offset);
-    if (!records_decoding_add(l->filter.task, offset, &needed,
-                              l->filter.decodes_keys ? r->extras : NULL)) {
-        scan_fail(s, SLUICE_E_TOO_LARGE, "a record is too large to decode; use 'sluice get'");
+    if (l->filter.decodes_values) {
+        add_part(s, &value, NULL);
     }
-    json_decref(offset);
     return l->code == 0 && !records_decoding_exceeds(l->filter.task, TASK_RECORDS, TASK_BYTES);
 }
 

@@ -11,6 +11,17 @@
 
 enum { SCAN_SHARDS_MAX = 64, SCAN_LIMIT_MAX = 1000 };
 
+struct scanned_record;
+
+/* A search for all records with a key, whose results are not the call's response. */
+struct key_search {
+    const Sluice__StreamInfo *stream; /* has the shards */
+    struct text_span key;             /* a stored or decoded one */
+    void (*match)(struct key_search *s, uint32_t shard, const struct scanned_record *r);
+    /* Runs once, with 0 or a SLUICE_E_ code, unless the call has ended. It may end the call. */
+    void (*done)(struct key_search *s, int code, const char *message);
+};
+
 struct shard_scan {
     struct record_scan *scan;
     uint32_t shard;
@@ -44,6 +55,8 @@ struct record_scan {
     bool waited, whole, responding;
     json_t *records;
     struct records_decoding *decoding; /* NULL if the stream is plain */
+    struct key_search *key_search;     /* or NULL */
+    size_t n_started;                  /* of its shards */
     struct {
         const char *text;     /* "" for any data */
         struct key_query key; /* empty for any key */
@@ -72,6 +85,12 @@ struct scanned_record {
 
 /* ---- records.c ---- */
 
+/* Starts the search with the call's client. The caller holds the call meanwhile, and frees the scan
+ * with it. */
+struct record_scan *scan_find_key(struct console_call *k, const struct map_stream *s,
+                                  struct key_search *search);
+void record_scan_free(void *scan);
+
 /* Adds the records of `f` before `until` that match. Returns false if the shard has enough. */
 bool scan_read_batches(struct shard_scan *s, const struct sluice_fetched *f, uint64_t until);
 /* Continues the call after the records of a fetch were read, or after scan_fail(). */
@@ -89,7 +108,7 @@ typedef bool scan_visitor(struct shard_scan *s, const struct scanned_record *r, 
 uint64_t scan_visit_records(struct shard_scan *s, const struct sluice_fetched *f, uint64_t until,
                             scan_visitor *visit, void *arg);
 
-/* Reads "key", "integer_keys" and "text", after l->decoding is set. */
+/* Reads "key", "integer_keys" and "text", or l->key_search, after l->decoding is set. */
 void scan_filter_open(struct record_scan *l);
 void scan_filter_close(struct record_scan *l);
 bool scan_filter_is_set(const struct record_scan *l);

@@ -126,7 +126,9 @@ bool search_advance(struct shard_scan *s)
     if (matches_are_too_large(l)) {
         scan_fail(s, SLUICE_E_TOO_LARGE, "the matches exceed 32 MiB. " SEARCH_ADVICE);
     } else if (continues && env_now_ns(l->call->console->lane->env) > l->deadline_ns) {
-        scan_fail(s, SLUICE_E_REFUSED, "the search has not finished in time. " SEARCH_ADVICE);
+        scan_fail(s, SLUICE_E_REFUSED,
+                  l->key_search != NULL ? "it has not finished in time"
+                                        : "the search has not finished in time. " SEARCH_ADVICE);
     }
     return continues && l->code == 0;
 }

@@ -46,8 +46,13 @@ const struct map_stream *console_stream(struct console_call *k, const char *name
 
 struct front_client *console_client(struct console_call *k)
 {
+    return console_client_for_account(k, console_account(k));
+}
+
+struct front_client *console_client_for_account(struct console_call *k, const char *account)
+{
     struct front_scope *pool = k->console->clients;
-    const struct front_user user = {.caller = &k->caller, .account = console_account(k)};
+    const struct front_user user = {.caller = &k->caller, .account = account};
     int code = k->client != NULL ? 0
                : pool != NULL    ? front_client_open(pool, &user, &k->client)
                                  : SLUICE_E_SHUTTING_DOWN;

@@ -133,12 +133,16 @@ def test_keys_in_other_shards():
     equal("distribution auto", sluice("get", "auto", "--key", "k"), ["spread"] * 8)
 
 
-def search(**request):
+def call_api(name, **request):
     ready = json.loads(Path(os.environ["SLUICE_DEV_CLUSTER"], "ready.json").read_text())
-    url = ready["console"].rstrip("/") + "/api/records"
+    url = ready["console"].rstrip("/") + f"/api/{name}"
     call = urllib.request.Request(url, json.dumps(request).encode(), {"X-Sluice": "1"})
     with urllib.request.urlopen(call) as response:
         return json.load(response)
+
+
+def search(**request):
+    return call_api("records", **request)
 
 
 def test_api_search():
@@ -184,6 +188,37 @@ def test_deletes():
         equal("an absent key", [key for key, _, _ in held[""]].count("absent"), 1)
         deleted = [entry for entry in held[""] if entry[0] != "absent"]
         equal(f"{name}: a tombstone follows each value", sorted(deleted), sorted(held["v"]))
+
+
+def test_api_tombstones():
+    """The stream has more shards than a search reads at once."""
+    sluice("stream", "create", "wide", "--shards", "66")
+    tombstone = {"stream": "wide", "data": "", "extras": {"null_value": True}}
+    values = [("k", 0), ("k", 1), ("k", 65), ("other", 2)]
+    produce("wide", *({"key": k, "value": "v", "partition": p} for k, p in values))
+    call_api("put", key="k", **tombstone)
+    shards = sorted(r["shard"] for r in records("wide") if not r["data"])
+    equal("each partition of the key gets a tombstone", shards, [0, 1, 65])
+    for key, how in ("absent", "all"), ("other", "hash"):
+        stored = call_api("put", key=key, search=how, **tombstone)
+        by_hash = int(hashlib.md5(key.encode()).hexdigest(), 16) * 66 >> 128
+        equal(f"{key} is deleted by its hash", stored["shard"], by_hash)
+
+
+def test_idle_partition_of_compacted_stream():
+    sluice("stream", "create", "table", "--shards", "4", "--cleanup", "compact")
+    produce("table", {"key": "theirs", "value": "v", "partition": 3})
+    sluice("shard", "merge", "table", "2", "3", "--force")
+    keys = "".join(f"k{n}\n" for n in range(40)).encode()
+    sluice("put", "table", "--key-regex", ".*", data=keys)
+    produce("table", {"key": "theirs", "value": None, "partition": 3})
+    sluice("put", "table", "--delete", "--null", "--search", "hash", data=keys)
+    partitions = {}
+    for r in search(stream="table", limit=1000, **{"from": "oldest"})["records"]:
+        partitions.setdefault(r["key"], []).append(r["partition"])
+    equal("all keys are read", len(partitions), 41)
+    moved = [key for key, (value, tombstone) in partitions.items() if value != tombstone]
+    equal("each tombstone is in its value's partition", moved, [])
 
 
 def test_json_input():

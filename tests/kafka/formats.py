@@ -266,6 +266,25 @@ def fixed_schemas():
     )
 
 
+def change_keys():
+    """SQL prints a change event's key without its embedded schema."""
+    stream("events", "debezium")
+    schema = {"type": "struct", "fields": [{"field": "id", "type": "int32"}]}
+    for n in 1, 2:
+        event = {"op": "c", "before": None, "after": {"id": n}, "source": {}}
+        key = json.dumps({"schema": schema, "payload": {"id": n}})
+        produce("events", json.dumps(event), key=key)
+    select = "sql", "--format", "json", "SELECT partition_key FROM latest(events) ORDER BY 1"
+    first, second = (row["partition_key"] for row in lines(*select))
+    equal("get finds it", len(lines("get", "events", "--key", first)), 1)
+    found = api("records", stream="events", key=first)["records"]
+    equal("so does the API", [r["offset"] for r in found], [0])
+    api("put", stream="events", key=first, data="", extras={"null_value": True})
+    sluice("put", "events", "--delete", "--null", stdin=second.encode())
+    keys = [r["key"] for r in api("records", stream="events")["records"]]
+    equal("both delete the stored key", keys[2:], keys[:2])
+
+
 def backup():
     stream("saved", "debezium,registry=reg")
     sluice("cluster", "backup", WORK / "backup")
@@ -340,5 +359,5 @@ def node_loss():
 
 
 connect("reg", registry.url, "--user", "reader")
-PARTS = [connections, serializers, consuming, references, fixed_schemas, backup, outages]
-run("formats", *PARTS, changed_declarations, node_loss)
+PARTS = [connections, serializers, consuming, references, fixed_schemas, change_keys, backup]
+run("formats", *PARTS, outages, changed_declarations, node_loss)

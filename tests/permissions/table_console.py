@@ -31,6 +31,8 @@ def from_native(entries):
         if entry.name.endswith("as-worker"):
             continue
         copy = dataclasses.replace(entry, front="console")
+        if entry.name == "application_reset of-query":  # its user may not check the query's source
+            copy.build = lambda t, build=entry.build: build(t) | {"force": True}
         if request.permission == "SHARD" and not entry.closed:
             copy.mixed = with_other_name(entry)
             if entry.mixed:

@@ -11,7 +11,6 @@
 
 #include <string.h>
 
-#include "client/cli/streams/stream_loss.h"
 #include "client/common/replay_check.h"
 #include "proto/job.h"
 
@@ -23,8 +22,7 @@ static int require_paused(struct cli *c, bool *may_have_changelog)
     Sluice__JobListReply *reply;
     int status = cli_job_fetch(c, SLUICE__JOB_KIND__QUERY, c->words[0], "", &reply);
     if (status == CLI_DONE) {
-        const Sluice__Query *q = reply->jobs[0]->query;
-        *may_have_changelog = q != NULL && q->engine != 0 && strcasestr(q->text, "latest") != NULL;
+        *may_have_changelog = replay_may_read_changelog(reply->jobs[0]->query);
         status = reply->jobs[0]->paused
                      ? CLI_DONE
                      : cli_error("query %s is running: run 'sluice query pause %s' first",
@@ -34,28 +32,6 @@ static int require_paused(struct cli *c, bool *may_have_changelog)
     return status;
 }
 
-/* Returns false if the stream has lost records, or if that is unknown. */
-static bool has_all_records(struct cli *c, const char *stream)
-{
-    Sluice__StreamReply *r;
-    if (stream_loss_describe(c, stream, &r) != 0) {
-        return false;
-    }
-    const Sluice__StreamInfo *s = r->stream;
-    bool complete = true;
-    for (size_t i = 0; complete && i < s->n_shards; i++) {
-        const Sluice__Position m = replay_make_request(s->shards[i]->shard, 0);
-        const struct sluice_call_options o = {.stream = s->name, .shard = m.shard};
-        Sluice__PositionReply *p = NULL;
-        complete = replay_has_all_parents(s, s->shards[i]) &&
-                   cli_ask(c, FRAME_POSITION, &m.base, &o, &p, NULL, 0) == 0 &&
-                   replay_is_complete(p, 0, true);
-        cli_free(p);
-    }
-    cli_free(r);
-    return complete;
-}
-
 int query_resume_confirm(struct cli *c)
 {
     Sluice__JobListReply *reply;
@@ -63,17 +39,17 @@ int query_resume_confirm(struct cli *c)
     if (status != CLI_DONE) {
         return status;
     }
-    const Sluice__Query *q = reply->jobs[0]->query;
-    bool has_state = reply->jobs[0]->paused && q != NULL && q->partitions > 0;
-    for (size_t i = 0; has_state && i < q->n_inputs; i++) {
-        if (!has_all_records(c, q->inputs[i]->stream)) {
-            cli_error("warning: this discards the state of query %s, and stream %s may no longer "
-                      "have all records from which that was computed",
-                      c->words[0], q->inputs[i]->stream);
-            status = cli_accept_loss(c);
-            break;
-        }
+    json_t *sources = reply->jobs[0]->paused ? replay_list_restart_sources(reply->jobs[0]) : NULL;
+    struct replay_check check = {.sources = sources};
+    char reason[ERR_MAX];
+    replay_check_init(&check);
+    cli_run_series(c, &check.series);
+    if (replay_check_finds_loss(&check, reason)) {
+        cli_error("warning: this discards the state of query %s, and %s", c->words[0], reason);
+        status = cli_accept_loss(c);
     }
+    replay_check_deinit(&check);
+    json_decref(sources);
     cli_free(reply);
     return status;
 }

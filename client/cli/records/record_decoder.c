@@ -8,7 +8,7 @@
 
 #include "client/common/stream_schemas.h"
 #include "client/formats/decoded_record.h"
-#include "client/formats/formats_message.h"
+#include "client/formats/key_decoder.h"
 #include "proto/message.h"
 #include "proto/util/json_escape.h"
 
@@ -20,9 +20,9 @@ struct record_decoder {
     struct record_decoder_options options;
     char *stream;
     Sluice__RecordFormats *formats;
-    struct format_decoder *decoder;
-    struct format_decoder *events; /* for KEY_CONVERTED, or NULL */
-    struct sluice *client;         /* opened for the first schema */
+    struct format_decoder *decoder; /* NULL with options.keys */
+    struct key_decoder keys;
+    struct sluice *client; /* opened for the first schema */
     uint64_t failed;
 };
 
@@ -31,27 +31,23 @@ bool record_decoder_open(const struct record_decoder_options *o, const Sluice__S
 {
     const Sluice__RecordFormats *f = stream->formats;
     *out = NULL;
-    if (o->keys ? f == NULL || (f->keys == PLAIN && !f->debezium)
+    if (o->keys ? !record_keys_are_decoded(f)
                 : !record_formats_are_encoded(f) || (!o->json && f->values == PLAIN)) {
         return true;
     }
     char err[ERR_MAX];
     const struct format_spec spec = format_spec_for_display(f);
-    struct format_decoder *decoder =
-        record_formats_check(f, err) ? format_decoder_open(&spec, err) : NULL;
-    if (decoder == NULL) {
+    struct record_decoder *d = xmalloc(sizeof *d);
+    *d = (struct record_decoder){
+        .options = *o, .stream = xstrdup(stream->name), .formats = message_clone(&f->base)};
+    if (!record_formats_check(f, err) ||
+        !(o->keys ? key_decoder_open(&d->keys, f, err)
+                  : (d->decoder = format_decoder_open(&spec, err)) != NULL)) {
         cli_error("cannot decode stream '%s': %s%s", stream->name, err, o->advice);
+        record_decoder_close(d);
         return false;
     }
-    *out = xmalloc(sizeof **out);
-    **out = (struct record_decoder){.options = *o,
-                                    .stream = xstrdup(stream->name),
-                                    .formats = message_clone(&f->base),
-                                    .decoder = decoder};
-    if (o->keys && f->debezium) {
-        const struct format_spec events = format_spec_from_message(f);
-        (*out)->events = format_decoder_open(&events, err);
-    }
+    *out = d;
     return true;
 }
 
@@ -68,7 +64,7 @@ void record_decoder_close(struct record_decoder *d)
         sluice_disconnect(d->client);
     }
     format_decoder_close(d->decoder);
-    format_decoder_close(d->events);
+    key_decoder_close(&d->keys);
     sluice__record_formats__free_unpacked(d->formats, NULL);
     free(d->stream);
     free(d);
@@ -119,31 +115,26 @@ static enum schema_result get_schema(void *arg, uint32_t id, Sluice__Schema **ou
     return result;
 }
 
-bool record_decoder_get_key(struct record_decoder *d, enum key_form form,
-                            const struct batch_record *r, const struct batch_extras *x,
-                            struct text_span *out)
+bool record_decoder_get_key(struct record_decoder *d, struct record_key *key)
 {
-    struct format_decoder *decoder = form == KEY_CONVERTED       ? d->events
-                                     : d->formats->keys != PLAIN ? d->decoder
-                                                                 : NULL;
-    struct format_record record;
-    decoded_record_get_input((struct text_span){(const char *)r->key, r->key_len},
-                             (struct text_span){0}, x, &record);
-    *out = (struct text_span){0};
-    if (decoder == NULL || record.key.p == NULL) {
+    if (d == NULL) {
         return true;
     }
-    char err[ERR_MAX];
-    struct format_result result;
     const struct format_schema_source source = {get_schema, d};
-    enum format_outcome outcome = format_decode_from(decoder, &source, &record, &result, err);
-    if (outcome == FORMAT_NEEDS_SCHEMA) {
-        cli_error("cannot decode the keys of stream '%s': %s%s", d->stream, result.reason,
+    struct format_record input;
+    struct key_decoding decoded;
+    char err[ERR_MAX];
+    decoded_record_get_input(
+        (struct text_span){(const char *)key->record->key, key->record->key_len},
+        (struct text_span){0}, key->extras, &input);
+    if (!key_decoder_decode(&d->keys, &source, input.key, &decoded, err)) {
+        cli_error("cannot decode the keys of stream '%s': %s%s", d->stream, decoded.reason,
                   d->options.advice);
-    } else if (outcome == FORMAT_DELETE) {
-        *out = result.key;
+        return false;
     }
-    return outcome != FORMAT_NEEDS_SCHEMA;
+    key->displayed = decoded.displayed;
+    key->converted = decoded.converted;
+    return true;
 }
 
 /* ---- output ---- */

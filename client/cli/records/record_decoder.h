@@ -4,6 +4,7 @@
 #define SLUICE_CLI_RECORD_DECODER_H
 
 #include "client/cli/cli.h"
+#include "client/common/record_key.h"
 #include "proto/util/json_scan.h"
 #include "proto/util/strbuf.h"
 
@@ -37,14 +38,8 @@ void record_decoder_close(struct record_decoder *d);
 bool record_decoder_format(struct record_decoder *d, const struct sluice_records *b, size_t i,
                            struct strbuf *line);
 
-/* SQL and jobs convert the key of a change event, for example by removing its embedded schema. */
-enum key_form { KEY_DISPLAYED, KEY_CONVERTED, KEY_FORMS };
-
-/* Sets *out to the record's decoded key as JSON, which is valid until the next call. Its pointer is
- * NULL if the key has no such form, or is undecodable. `x` may be NULL. Returns false after
- * printing an error if a schema is unavailable. */
-bool record_decoder_get_key(struct record_decoder *d, enum key_form form,
-                            const struct batch_record *r, const struct batch_extras *x,
-                            struct text_span *out);
+/* Fills in the key's decoded forms, which are valid until the next call. `d` may be NULL. Returns
+ * false after printing an error if a schema is unavailable. */
+bool record_decoder_get_key(struct record_decoder *d, struct record_key *key);
 
 #endif

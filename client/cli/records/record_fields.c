@@ -35,14 +35,14 @@ bool record_fields_add_key(struct strbuf *line, struct record_decoder *keys,
 {
     uint32_t len;
     const uint8_t *stored = batch_kafka_key(&b->v[i], get_extras(b, i), &len);
-    struct text_span key = {0};
+    struct record_key decoded = {.record = &b->v[i], .extras = get_extras(b, i)};
     struct out_buffer buffer = {0};
-    if (keys != NULL &&
-        !record_decoder_get_key(keys, KEY_DISPLAYED, &b->v[i], get_extras(b, i), &key)) {
+    if (!record_decoder_get_key(keys, &decoded)) {
         return false;
     }
-    key = key.p != NULL ? record_key_unquote(key, &buffer)
-                        : (struct text_span){(const char *)stored, len};
+    const struct text_span key = decoded.displayed.p != NULL
+                                     ? record_key_unquote(decoded.displayed, &buffer)
+                                     : (struct text_span){(const char *)stored, len};
     if (key.p != NULL) {
         add_escaped(line, key.p, key.n, "\\");
     }

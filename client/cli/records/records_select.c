@@ -2,7 +2,7 @@
 #include "client/cli/records/records_select.h"
 
 #include "client/common/moment.h"
-#include "proto/util/str.h"
+#include "client/common/tombstone_target.h"
 
 int records_parse_search(const struct cli *c, const char *required, bool *by_hash)
 {
@@ -60,32 +60,17 @@ void records_select_shards(struct records *g, const Sluice__StreamInfo *s)
     hash_key_of(g->key, strlen(g->key), &g->key_hash);
 }
 
-bool records_shard_has_hash(const Sluice__ShardInfo *shard, const struct hash128 *hash)
-{
-    const ProtobufCBinaryData first = shard->hash_first, last = shard->hash_last;
-    return str_compare_bytes(first.data, first.len, hash->b, sizeof hash->b) <= 0 &&
-           str_compare_bytes(hash->b, sizeof hash->b, last.data, last.len) <= 0;
-}
-
 bool records_select_shard(const struct records *g, const Sluice__ShardInfo *shard)
 {
-    return !g->by_hash || records_shard_has_hash(shard, &g->key_hash);
+    return !g->by_hash || shard_info_has_hash(shard, &g->key_hash);
 }
 
 static bool has_selected_key(struct records *g, const struct batch_record *r,
                              const struct batch_extras *x)
 {
-    if (key_query_matches_record(&g->key_query, r, x)) {
-        return true;
-    }
-    for (int form = 0; g->out.keys != NULL && form < KEY_FORMS && !g->key_failed; form++) {
-        struct text_span key;
-        g->key_failed = !record_decoder_get_key(g->out.keys, (enum key_form)form, r, x, &key);
-        if (key_query_matches_decoded(&g->key_query, key)) {
-            return true;
-        }
-    }
-    return false;
+    struct record_key key = {.record = r, .extras = x};
+    g->key_failed = g->key_failed || !record_decoder_get_key(g->out.keys, &key);
+    return key_query_matches(&g->key_query, &key);
 }
 
 bool records_select_key(struct records *g, const struct sluice_records *b, size_t i)

@@ -12,7 +12,6 @@ int records_parse_search(const struct cli *c, const char *required, bool *by_has
 void records_select_shards(struct records *g, const Sluice__StreamInfo *s);
 /* Returns false if the stream does not send the key to this shard. */
 bool records_select_shard(const struct records *g, const Sluice__ShardInfo *shard);
-bool records_shard_has_hash(const Sluice__ShardInfo *shard, const struct hash128 *hash);
 /* Returns true if record i has the key, or if no key is selected. May set g->key_failed. */
 bool records_select_key(struct records *g, const struct sluice_records *b, size_t i);
 /* Returns true if record i is printed, or for an aggregate one of its records. */

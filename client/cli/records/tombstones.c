@@ -7,9 +7,9 @@
 #include <unistd.h>
 
 #include "client/cli/records/record_fields.h"
-#include "client/cli/records/records_select.h"
+#include "client/cli/records/records.h"
 #include "client/common/lines.h"
-#include "proto/util/arena.h"
+#include "client/common/tombstone_target.h"
 #include "proto/util/hash_bytes.h"
 #include "proto/util/id_table.h"
 #include "proto/util/str.h"
@@ -17,15 +17,6 @@
 enum { INPUT_MIB_MAX = 64, WRITE_TIMEOUT_MS = 120000 };
 
 #define SKIP_ADVICE "If only Sluice's or Kinesis's clients write the keys, add --search hash"
-
-/* A stored key, and the open shard that gets its delete record. */
-struct tombstone_target {
-    struct tombstone_target *next;
-    struct text_span key, kafka_key;
-    const Sluice__ShardInfo *shard;
-    struct hash128 hash;
-    bool is_hashed; /* the hash of its key leads to the shard */
-};
 
 struct tombstone_line {
     struct text_span text;
@@ -44,12 +35,6 @@ struct tombstones {
     bool is_flushed;
 };
 
-static struct text_span copy_span(struct tombstones *t, const void *p, size_t n)
-{
-    char *copy = p != NULL ? arena_alloc(&t->arena, n + 1) : NULL;
-    return (struct text_span){copy != NULL ? memcpy(copy, p, n) : NULL, n};
-}
-
 static struct tombstone_line *find_line(const struct tombstones *t, const void *p, size_t n)
 {
     return ID_TABLE_FIND(&t->lines, hash_bytes(p, n), struct tombstone_line, line,
@@ -63,7 +48,7 @@ static void add_line(struct tombstones *t, const char *p, size_t n)
     n -= n > 0 && p[n - 1] == '\r' && !t->is_raw;
     if (n > 0 && find_line(t, p, n) == NULL) {
         struct tombstone_line *line = arena_alloc(&t->arena, sizeof *line);
-        *line = (struct tombstone_line){.text = copy_span(t, p, n)};
+        *line = (struct tombstone_line){.text = {memcpy(arena_alloc(&t->arena, n), p, n), n}};
         id_table_add(&t->lines, hash_bytes(p, n), line);
         t->has_escapes |= memchr(p, '\\', n) != NULL;
     }
@@ -132,90 +117,35 @@ static int read_input(struct tombstones *t, struct cli_input *input)
 
 /* ---- the search ---- */
 
-static const Sluice__ShardInfo *find_open_shard(const Sluice__StreamInfo *s,
-                                                const struct hash128 *hash)
-{
-    for (size_t i = 0; i < s->n_shards; i++) {
-        if (s->shards[i]->open && records_shard_has_hash(s->shards[i], hash)) {
-            return s->shards[i];
-        }
-    }
-    return NULL;
-}
+struct visited_record {
+    struct tombstones *t;
+    struct tombstone_match match;
+};
 
-static struct hash128 get_first_hash(const Sluice__ShardInfo *shard)
+static bool add_target(const void *arg, struct text_span form)
 {
-    struct hash128 hash = {0};
-    memcpy(hash.b, shard->hash_first.data, min_u64(shard->hash_first.len, sizeof hash.b));
-    return hash;
-}
-
-/* Chooses the shard that continues a record's key: by the key's hash if that has placed the record,
- * and otherwise by its partition. An idle partition is continued by its merged shard. */
-static struct tombstone_target choose_target(const Sluice__StreamInfo *s, uint32_t shard,
-                                             const struct batch_record *r)
-{
-    struct tombstone_target target = {0};
-    const Sluice__ShardInfo *holder = NULL;
-    for (size_t i = 0; i < s->n_shards; i++) {
-        holder = s->shards[i]->shard == shard ? s->shards[i] : holder;
+    const struct visited_record *v = arg;
+    struct tombstone_line *line = find_line(v->t, form.p, form.n);
+    if (line != NULL) {
+        tombstone_target_add(&line->targets, &v->t->arena, v->t->reply->stream, &v->match);
     }
-    sluice_assert(holder != NULL);
-    hash_key_of(r->key, r->key_len, &target.hash);
-    target.is_hashed =
-        !s->by_partition && !r->has_hash && records_shard_has_hash(holder, &target.hash);
-    if (!target.is_hashed) {
-        target.hash = r->has_hash ? r->hash : get_first_hash(holder);
-    }
-    for (size_t i = 0; !target.is_hashed && s->partitions > 0 && i < s->n_shards; i++) {
-        const Sluice__ShardInfo *x = s->shards[i];
-        if (x->open && x->partition == holder->partition &&
-            !records_shard_has_hash(x, &target.hash)) {
-            target.hash = get_first_hash(x);
-        }
-    }
-    target.shard = find_open_shard(s, &target.hash);
-    return target;
-}
-
-static void add_target(struct tombstones *t, struct tombstone_line *line,
-                       const struct sluice_records *b, size_t i)
-{
-    if (line == NULL) {
-        return;
-    }
-    const struct batch_record *r = &b->v[i];
-    const struct batch_extras *x = sluice_record_extras(b, i);
-    struct tombstone_target target = choose_target(t->reply->stream, b->shard, r);
-    for (const struct tombstone_target *e = line->targets; e != NULL; e = e->next) {
-        if (e->shard == target.shard &&
-            str_compare_bytes(e->key.p, e->key.n, r->key, r->key_len) == 0) {
-            return;
-        }
-    }
-    target.key = copy_span(t, r->key, r->key_len);
-    target.kafka_key = x != NULL ? copy_span(t, x->key, x->key_len) : (struct text_span){0};
-    target.next = line->targets;
-    line->targets = memcpy(arena_alloc(&t->arena, sizeof target), &target, sizeof target);
+    return false;
 }
 
 static bool visit_record(struct records *g, const struct sluice_records *b, size_t i)
 {
     struct tombstones *t = g->user;
-    const struct batch_extras *x = sluice_record_extras(b, i);
-    if (batch_key_is_null(b->v[i].key, b->v[i].key_len)) {
-        return true;
-    }
+    struct record_key key = {.record = &b->v[i], .extras = sluice_record_extras(b, i)};
+    const struct visited_record v = {t, {b->shard, key.record, key.extras}};
     strbuf_truncate(&t->shown, 0);
-    if (!record_fields_add_key(&t->shown, g->out.keys, b, i)) {
-        return false;
+    if (t->has_escapes) {
+        if (!record_fields_add_key(&t->shown, g->out.keys, b, i)) {
+            return false;
+        }
+        add_target(&v, (struct text_span){t->shown.data, t->shown.len - strlen("\t")});
     }
-    add_target(t, find_line(t, b->v[i].key, b->v[i].key_len), b, i);
-    add_target(t, find_line(t, t->shown.data, t->shown.len - strlen("\t")), b, i);
-    if (x != NULL && x->key != NULL) {
-        add_target(t, find_line(t, x->key, x->key_len), b, i);
-    }
-    return true;
+    return record_decoder_get_key(g->out.keys, &key) &&
+           !record_key_visit_forms(&key, add_target, &v);
 }
 
 static int search_stream(struct tombstones *t)
@@ -232,7 +162,7 @@ static int search_stream(struct tombstones *t)
                         .apart = true,
                         .until_ms = UINT64_MAX};
     int status = record_decoder_open(&o, s, &g.out.keys) ? CLI_DONE : CLI_FAILED;
-    if (status == CLI_DONE && (s->n_shards > 1 || g.out.keys != NULL || t->has_escapes)) {
+    if (status == CLI_DONE && (tombstone_needs_search(s) || t->has_escapes)) {
         status = records_read(&g, s);
     }
     record_decoder_close(g.out.keys);
@@ -244,16 +174,6 @@ static int search_stream(struct tombstones *t)
 }
 
 /* ---- writing ---- */
-
-static void apply_target(const struct tombstone_target *target, struct sluice_record *r,
-                         struct batch_extras *x)
-{
-    r->key = target->key.p;
-    r->key_len = target->key.n;
-    r->hash = target->is_hashed ? NULL : &target->hash;
-    x->key = (const uint8_t *)target->kafka_key.p;
-    x->key_len = (uint32_t)target->kafka_key.n;
-}
 
 static void on_flushed(void *user)
 {
@@ -281,7 +201,7 @@ static void write_target(struct tombstones *t, struct sluice_producer *producer,
 {
     struct sluice_record r = {.data = ""};
     struct sluice_put_result refusal = {.outcome = SLUICE_REJECTED};
-    apply_target(target, &r, &x);
+    tombstone_target_apply(target, &r, &x);
     while ((refusal.code = sluice_producer_put_extras(producer, &r, &x, on_written, t)) ==
            SLUICE_E_BUSY) {
         env_uv_run(t->cli->env);
@@ -336,7 +256,7 @@ void tombstones_route(const struct tombstones *t, struct sluice_record *r, struc
 {
     const struct tombstone_line *line = t != NULL ? find_line(t, r->key, r->key_len) : NULL;
     if (line != NULL && line->targets != NULL) {
-        apply_target(line->targets, r, x);
+        tombstone_target_apply(line->targets, r, x);
     }
 }
 

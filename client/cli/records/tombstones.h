@@ -1,5 +1,4 @@
-/* tombstones.h: finds where `put --delete` must write. Producers choose partitions in different
- * ways, and a delete record has no effect in another partition than that of the key's records. */
+/* tombstones.h: finds where `put --delete` must write; see client/common/tombstone_target.h. */
 #ifndef SLUICE_CLI_TOMBSTONES_H
 #define SLUICE_CLI_TOMBSTONES_H
 

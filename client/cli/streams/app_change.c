@@ -132,39 +132,14 @@ const struct cli_command cli_app_streams = {
 /* Refuses if the application runs, or if that is unknown. Returns the exit status. */
 static int check_instances(struct cli *c, const char *group)
 {
-    const Sluice__Application m = SLUICE__APPLICATION__INIT;
-    const struct sluice_call_options o = {.stream = group};
     if (!cli_open(c)) {
         return CLI_FAILED;
     }
-    for (uint64_t waited_ms = 0;; waited_ms += READERS_POLL_MS) {
-        Sluice__ApplicationReply *reply;
-        char err[SLUICE_MESSAGE_MAX];
-        int code = cli_ask(c, FRAME_APPLICATION, &m.base, &o, &reply, err, sizeof err);
-        /* Kafka's coordinators deny this request to everyone. */
-        if (code == SLUICE_E_DENIED && internal_stream_is(group, INTERNAL_APPLICATION)) {
-            cli_error("warning: you lack the permission to check whether application '%s' has live "
-                      "consumer instances",
-                      c->words[0]);
-            return CLI_DONE;
-        }
-        if (code != 0) {
-            return cli_failed(c, "app delete", code, SLUICE_REJECTED, err, "");
-        }
-        size_t live = reply->application != NULL ? reply->application->n_workers : 0;
-        bool waits = live > 0 && readers_kcl_may_have_stopped(reply->application, waited_ms);
-        cli_free(reply);
-        if (!waits) {
-            return live == 0 ? CLI_DONE
-                             : cli_error("application '%s' has %zu live consumer instance%s: stop "
-                                         "them first, or use --force",
-                                         c->words[0], live, live == 1 ? "" : "s");
-        }
-        if (waited_ms == 0) {
-            fputs(READERS_WAIT_NOTICE "\n", stderr);
-        }
-        cli_sleep(c, READERS_POLL_MS);
-    }
+    struct readers_check *check = readers_check_open("", group, READERS_INSTANCES);
+    cli_run_series(c, readers_check_series(check));
+    int status = cli_refuse_deletion(c, readers_check_result(check), "application", c->words[0]);
+    readers_check_close(check);
+    return status;
 }
 
 static int run_delete(struct cli *c)

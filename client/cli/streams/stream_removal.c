@@ -15,45 +15,26 @@ enum { TITLE_SIZE = 264, POLL_MS = 200, ID_TEXT_SIZE = 33 };
 
 /* ---- readers ---- */
 
-/* Joins the first descriptions in `out`, and returns them. */
-static const char *format_readers(const struct reader_list *list, struct strbuf *out)
+static int report_readers(const struct cli *c, const char *stream,
+                          const struct stream_readers *found)
 {
-    enum { SHOWN_MAX = 5 };
-    strbuf_free(out);
-    for (unsigned i = 0; i < list->n && i < SHOWN_MAX; i++) {
-        strbuf_printf(out, "%s%s", i > 0 ? ", " : "", list->text[i]);
-    }
-    if (list->n > SHOWN_MAX) {
-        strbuf_printf(out, " and %u more", list->n - SHOWN_MAX);
-    }
-    return out->data;
-}
-
-static int report_readers(const char *stream, const struct stream_readers *found)
-{
-    struct strbuf text = {0};
-    int status = CLI_DONE;
+    struct strbuf writers = {0}, idle = {0};
+    readers_list_append(&found->writers, &writers);
+    readers_list_append(&found->idle, &idle);
     if (found->denied[0] != '\0') {
         cli_error("warning: you lack the permission to check all readers of stream '%s': %s",
                   stream, found->denied);
     }
     if (found->writers.n > 0) { /* not a refusal: released scripts delete such streams */
         cli_error("warning: stream '%s' is written by %s, which cannot continue without it", stream,
-                  format_readers(&found->writers, &text));
+                  writers.data);
     }
-    if (found->active.n > 0) {
-        status = cli_error("stream '%s' is read by %s: delete these readers first, or use --force",
-                           stream, format_readers(&found->active, &text));
-    }
-    if (found->unknown[0] != '\0') {
-        status = cli_error("stream '%s' was not deleted: %s. Try again, or use --force", stream,
-                           found->unknown);
-    }
+    int status = cli_refuse_deletion(c, found, "stream", stream);
     if (status == CLI_DONE && found->idle.n > 0) {
-        cli_error("note: stream '%s' has readers that are not running: %s", stream,
-                  format_readers(&found->idle, &text));
+        cli_error("note: stream '%s' has readers that are not running: %s", stream, idle.data);
     }
-    strbuf_free(&text);
+    strbuf_free(&writers);
+    strbuf_free(&idle);
     return status;
 }
 
@@ -62,22 +43,9 @@ int stream_removal_check_readers(struct cli *c, const char *stream)
     if (!cli_open(c)) {
         return CLI_FAILED;
     }
-    struct readers_check *check = readers_check_open("", stream);
-    struct readers_request r;
-    while (readers_check_next(check, &r)) {
-        ProtobufCMessage *reply;
-        char err[SLUICE_MESSAGE_MAX];
-        if (r.notice != NULL) {
-            fprintf(stderr, "%s\n", r.notice);
-        }
-        if (r.delay_ms > 0) {
-            cli_sleep(c, r.delay_ms);
-        }
-        int code = cli_ask(c, r.kind, r.message, &r.options, &reply, err, sizeof err);
-        readers_check_reply(check, code, err, reply);
-        cli_free(reply);
-    }
-    int status = report_readers(stream, readers_check_result(check));
+    struct readers_check *check = readers_check_open("", stream, READERS_ALL);
+    cli_run_series(c, readers_check_series(check));
+    int status = report_readers(c, stream, readers_check_result(check));
     readers_check_close(check);
     return status;
 }

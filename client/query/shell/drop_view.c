@@ -3,10 +3,10 @@
 
 #include <stdio.h>
 #include <time.h>
-#include <unistd.h>
 
 #include "client/common/stream_readers.h"
 #include "client/common/target_statements.h"
+#include "client/query/shell/run_series.h"
 
 enum { POLL_MS = 100, WAIT_MS = 60000 };
 
@@ -57,41 +57,27 @@ static bool find_parts(struct streams *s, const char *name, struct view_parts *o
 
 static bool check_readers(struct streams *s, const char *name, bool is_owned, char err[ERR_MAX])
 {
-    struct sluice *handle;
-    int code = streams_acquire_connection(s, &handle);
+    struct readers_check *check = readers_check_open("", name, READERS_ALL);
+    int code = streams_run_series(s, readers_check_series(check));
     if (code != 0) {
+        readers_check_close(check);
         return err_fail(err, "%s", sluice_error_text(code));
     }
-    struct readers_check *check = readers_check_open("", name);
-    for (struct readers_request r; readers_check_next(check, &r);) {
-        ProtobufCMessage *reply = NULL;
-        if (r.notice != NULL) {
-            fprintf(stderr, "sluice sql: %s\n", r.notice);
-        }
-        usleep(r.delay_ms * 1000);
-        code = sluice_request(handle, r.kind, r.message, &r.options, &reply);
-        readers_check_reply(check, code, sluice_message(handle), reply);
-        protobuf_c_message_free_unpacked(reply, NULL);
-    }
-    streams_release_connection(s, handle);
     const struct stream_readers *found = readers_check_result(check);
-    bool ok = found->active.n == 0 && found->unknown[0] == '\0';
+    struct strbuf refusal = {0};
+    bool ok = !readers_prevent_deletion(found, "view", name, &refusal);
     if (found->denied[0] != '\0') {
         fprintf(stderr,
                 "sluice sql: warning: you lack the permission to check all readers of view %s: "
                 "%s\n",
                 name, found->denied);
     }
-    if (found->active.n > 0) {
-        err_set(err,
-                "view %s is read by %.200s%s: delete these readers first, or run 'sluice %s "
-                "delete %s%s",
-                name, found->active.text[0], found->active.n > 1 ? " and others" : "",
+    if (!ok) {
+        err_set(err, "%.600s, or run 'sluice %s delete %s --force' %s", refusal.data,
                 is_owned ? "query" : "stream", name,
-                is_owned ? " --force' to delete it anyway" : " --force' before you drop it");
-    } else if (!ok) {
-        err_set(err, "view %s was not dropped: %.300s. Try again", name, found->unknown);
+                is_owned ? "to delete it anyway" : "before you drop it");
     }
+    strbuf_free(&refusal);
     readers_check_close(check);
     return ok;
 }

@@ -10,6 +10,7 @@ import struct
 import subprocess
 import sys
 import tempfile
+import time
 import urllib.error
 import urllib.request
 from pathlib import Path
@@ -48,22 +49,32 @@ def call(request, message):
         return e.code, json.load(e)
 
 
-def call_kafka(key, topic, partitions=b""):
-    """Sends version 1 of DeleteTopics or DeleteRecords. Returns the response's only error code."""
-    body = (
-        struct.pack(">hhihih", key, 1, 0, -1, 1, len(topic))
-        + topic.encode()
-        + partitions
-    )
+def connect_aws(service):
+    keys = {"aws_access_key_id": "test", "aws_secret_access_key": "test"}
+    endpoint = os.environ["KINESIS_ENDPOINTS"]
+    return boto3.client(service, "us-east-1", endpoint_url=endpoint, **keys)
+
+
+def pack_text(text):
+    return struct.pack(">h", len(text)) + text.encode()
+
+
+def send_kafka(key, fields):
+    """Sends version 1 of a request for one topic. Returns the response."""
+    body = struct.pack(">hhihi", key, 1, 0, -1, 1) + fields
     host, port = os.environ["KAFKA_BOOTSTRAP_SERVERS"].rsplit(":", 1)
     with (
         socket.create_connection((host, int(port)), 60) as s,
         s.makefile("rb") as response,
     ):
-        s.sendall(struct.pack(">i", len(body) + 4) + body + struct.pack(">i", 12000))
-        return int.from_bytes(
-            response.read(int.from_bytes(response.read(4), "big"))[-2:], "big"
-        )
+        s.sendall(struct.pack(">i", len(body)) + body)
+        return response.read(int.from_bytes(response.read(4), "big"))
+
+
+def call_kafka(key, topic, partitions=b""):
+    """Sends DeleteTopics or DeleteRecords. Returns the response's only error code."""
+    response = send_kafka(key, pack_text(topic) + partitions + struct.pack(">i", 12000))
+    return int.from_bytes(response[-2:], "big")
 
 
 class World:
@@ -124,6 +135,16 @@ class World:
     def await_view(self):
         wait_for("the view's row", 60, lambda: run(SLUICE, "get", self.name)[1].strip())
 
+    def put_event(self):
+        logs, names = connect_aws("logs"), {"logGroupName": self.name, "logStreamName": "s"}
+        logs.create_log_stream(**names)
+        event = {"timestamp": int(time.time() * 1000), "message": "event"}
+        logs.put_log_events(**names, logEvents=[event])
+
+    def await_no_workers(self):
+        request = "application", {"stream": f"@query:{self.name}"}
+        wait_for("no workers", 30, lambda: not call(*request)[1]["application"]["workers"])
+
     def create_application(self):
         call("stream_create", {"name": "@" + self.name, "shards": 1})
 
@@ -160,14 +181,18 @@ class World:
         }
 
     def delete_by_kinesis(self):
-        keys = {"aws_access_key_id": "test", "aws_secret_access_key": "test"}
-        endpoint = os.environ["KINESIS_ENDPOINTS"]
-        client = boto3.client("kinesis", "us-east-1", endpoint_url=endpoint, **keys)
-        client.delete_stream(StreamName=self.name)
+        connect_aws("kinesis").delete_stream(StreamName=self.name)
         return True
 
     def delete_by_kafka(self):
         return call_kafka(20, self.name) == 0
+
+    def limit_by_kafka(self):
+        setting = struct.pack(">i", 1) + pack_text("retention.bytes") + pack_text("1025")
+        response = send_kafka(33, b"\2" + pack_text(self.name) + setting + b"\0")  # AlterConfigs
+        error = int.from_bytes(response[12:14], "big")
+        assert error in (0, 7), error  # REQUEST_TIMED_OUT, which clients retry
+        return error == 0
 
     def trim_by_kafka(self):
         error = call_kafka(21, self.name, struct.pack(">iiq", 1, 0, -1))
@@ -226,7 +251,17 @@ def run_with_loss(o, loss):
 def run_during_pause(operations):
     """AWS's and Kafka's deletions keep their meaning, and the backup still gets the records."""
     deleted = []
+    deletion = OPERATIONS[0]
+    saved = [World(deletion, []) for _ in range(3 * (deletion in operations))]
+    sluice("store", "point")
     sluice("store", "pause")
+    for world, path in zip(saved[:2], ("script", "api"), strict=False):
+        check(f"{path}: a saved stream needs no force", *world.attempt(path))
+        check(f"{path}: it is removed during the pause", until(10, world.has_changed))
+    for world in saved[2:]:
+        world.put_records()
+        check("later records prevent that", not world.attempt("script")[0])
+        world.put_records()  # it is still open
     unsaved = [(row, loss) for row in operations for loss in row.losses if loss.needs_pause]
     for o, loss in unsaved:
         run_with_loss(o, loss)

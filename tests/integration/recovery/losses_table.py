@@ -53,6 +53,7 @@ MAPPING = [
     "mapping create NAME --from NAME --function NAME",
 ]
 QUERY = {"kind": "QUERY", "name": "NAME"}
+OLDEST = {"kind": "TRIM_HORIZON"}
 LOG_GROUP = ["logs create NAME --retention 30"]
 POLICY = (
     '{"Statement": {"Effect": "Allow", "Action": "kinesis:List*", "Resource": "*"}}'
@@ -128,6 +129,7 @@ OPERATIONS = [
         pattern="1025",
         command="stream update NAME --retention-size 1025",
         api=("stream_update", {"name": "NAME", "topic": {"retention_bytes": 1025}}),
+        others={"kafka": "limit_by_kafka"},
         losses=[Loss("records", ["put_records"], "--yes", paths=COMMAND), unsaved()],
     ),
     Operation(
@@ -147,7 +149,7 @@ OPERATIONS = [
         "logs describe NAME",
         command="logs delete NAME",
         api=("log_group_change", {"change": "DELETE", "group": {"name": "NAME"}}),
-        losses=[unsaved()],
+        losses=[unsaved("put_event")],
     ),
     Operation(
         "limit a log group's size",
@@ -190,6 +192,19 @@ OPERATIONS = [
         "-o json query describe NAME",
         pattern='"state": ?"paused"',
         command="query resume NAME --start oldest",
+        api=(
+            "job_change",
+            {"change": "RESUME", "job": QUERY | {"query": {"start": OLDEST}}},
+        ),
+        losses=[STATE],
+    ),
+    Operation(
+        "reset a query's position",
+        "native application_reset",
+        [*VIEW, "query pause NAME", "await_no_workers"],
+        "-o json app describe query:NAME",
+        pattern=r'"run": ?1\b',
+        api=("application_reset", {"stream": "@query:NAME", "start": OLDEST}),
         losses=[STATE],
     ),
     Operation(
@@ -308,7 +323,7 @@ NAMED = {
         "native job_change.REMOVE_PERMISSION"
     ),
     "The loss is their purpose": (
-        "sluice app reset, native application_reset, sluice app skip-lost, sluice delivery skip, "
+        "sluice app reset, sluice app skip-lost, sluice delivery skip, "
         "sluice mapping skip, native job_change.SKIP, sluice transaction abort, "
         "native kafka_transaction_abort, sluice store exclude, native store_change.EXCLUDE, "
         "sluice store set, sluice cluster config set, sluice cluster config unset"

@@ -29,6 +29,11 @@ must "node 5 dies" "$cluster" kill 5 --dir "$dir"
 
 check "a deletion is refused" exits 1 "$sluice" stream delete orders --yes
 check "with the remedy" says "Start the nodes that are down.*'sluice cluster recover'.*--force"
+api_refuses() {
+    curl -s -H 'X-Sluice: 1' -d '{"name": "orders"}' "$admin/api/stream_delete" |
+        grep -q 'no leader.*"LOSS"'
+}
+check "also by the JSON API" api_refuses
 check "a ready node names it too" until_ok 30 health_says "^ready, but .*'sluice cluster recover'"
 check "and logs it once" until_ok 10 logged_once "shards have no majority.*sluice cluster recover"
 check "a forced deletion goes on" exits 0 "$sluice" stream delete doomed --force

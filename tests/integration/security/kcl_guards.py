@@ -102,9 +102,20 @@ def denied_checks():
     actions = ["sluice:DescribeApplication", "sluice:UseApplication"]
     denial = "Deny", actions, "arn:aws:sluice:*:*:application/unseen"
     user = sluice.add_user("blind", ("Allow", "*", "*"), denial)
-    for command in "sql DROP MATERIALIZED VIEW counts", "stream delete input", "app delete unseen":
+    for command in "sql DROP MATERIALIZED VIEW counts", "stream delete input":
         output = expect(command, 0, "warning: you lack the permission to check", user)
         check("it does not wait", "waiting until" not in output, output)
+    expect("app delete unseen", 1, "cannot check for live consumer instances", user)
+    refusal = console("stream_delete", user, name="@unseen")[1]
+    check("the API refuses as well", json.loads(refusal).get("reason") == "LOSS", refusal)
+    expect("app delete unseen --force", 0, "deleted unseen", user)
+
+    create_stream("topic")
+    allowed = ("Allow", "sluice:ResetApplication", "*"), ("Allow", "kinesis:*", "*")
+    user = sluice.add_user("resetter", *allowed)
+    reset = {"change": "RESET", "group": "g", "stream": "topic", "start": {"kind": "LATEST"}}
+    statuses = [console("kafka_group_change", user, **reset, create=c)[0] for c in (False, True, False)]
+    equal("a reset creates a group only on request", statuses, [404, 200, 200])
 
 
 def hidden_streams():

@@ -26,6 +26,19 @@ struct scripted_cluster {
     Sluice__JobInfo *job; /* may be NULL */
 };
 
+static bool next_request(struct readers_check *c, struct series_request *out)
+{
+    struct request_series *s = readers_check_series(c);
+    return s->next(s, out);
+}
+
+static void send_reply(struct readers_check *c, int code, const char *message,
+                       const ProtobufCMessage *reply)
+{
+    struct request_series *s = readers_check_series(c);
+    s->reply(s, code, message, reply);
+}
+
 static void reply_stream(const struct scripted_cluster *s, struct readers_check *c)
 {
     Sluice__ShardInfo shards[SHARDS], *list[SHARDS];
@@ -39,7 +52,7 @@ static void reply_stream(const struct scripted_cluster *s, struct readers_check 
     info.consumers = s->has_consumer;
     Sluice__StreamReply reply = SLUICE__STREAM_REPLY__INIT;
     reply.stream = &info;
-    readers_check_reply(c, 0, "", &reply.base);
+    send_reply(c, 0, "", &reply.base);
 }
 
 /* Returns the number of the entry that follows the name `after`. */
@@ -61,7 +74,7 @@ static void reply_applications(const struct scripted_cluster *s, struct readers_
     reply.streams = &list;
     reply.n_streams = number < s->n_applications;
     reply.more = number + 1 < s->n_applications;
-    readers_check_reply(c, 0, "", &reply.base);
+    send_reply(c, 0, "", &reply.base);
 }
 
 static void reply_application(struct readers_check *c)
@@ -75,7 +88,7 @@ static void reply_application(struct readers_check *c)
     info.n_streams = info.n_workers = 1;
     Sluice__ApplicationReply reply = SLUICE__APPLICATION_REPLY__INIT;
     reply.application = &info;
-    readers_check_reply(c, 0, "", &reply.base);
+    send_reply(c, 0, "", &reply.base);
 }
 
 static void reply_groups(const struct scripted_cluster *s, struct readers_check *c,
@@ -99,7 +112,7 @@ static void reply_groups(const struct scripted_cluster *s, struct readers_check 
     reply.groups = &list;
     reply.n_groups = number < s->n_groups;
     reply.more = !describes && number + 1 < s->n_groups;
-    readers_check_reply(c, 0, "", &reply.base);
+    send_reply(c, 0, "", &reply.base);
 }
 
 static void reply_consumers(struct readers_check *c)
@@ -110,11 +123,11 @@ static void reply_consumers(struct readers_check *c)
     Sluice__ConsumerListReply reply = SLUICE__CONSUMER_LIST_REPLY__INIT;
     reply.consumers = &list;
     reply.n_consumers = 1;
-    readers_check_reply(c, 0, "", &reply.base);
+    send_reply(c, 0, "", &reply.base);
 }
 
 static void serve_request(const struct scripted_cluster *s, struct readers_check *c,
-                          const struct readers_request *r)
+                          const struct series_request *r)
 {
     uint64_t id = CONSUMER_ID;
     Sluice__JobListReply jobs = SLUICE__JOB_LIST_REPLY__INIT;
@@ -135,18 +148,18 @@ static void serve_request(const struct scripted_cluster *s, struct readers_check
     } else if (r->kind == FRAME_CONSUMER_LIST) {
         reply_consumers(c);
     } else {
-        readers_check_reply(c, 0, "", r->kind == FRAME_JOB_LIST ? &jobs.base : &position.base);
+        send_reply(c, 0, "", r->kind == FRAME_JOB_LIST ? &jobs.base : &position.base);
     }
 }
 
 static struct stream_readers find_readers(struct scripted_cluster *s)
 {
-    struct readers_check *c = readers_check_open("", "orders");
-    struct readers_request r;
-    while (readers_check_next(c, &r)) {
+    struct readers_check *c = readers_check_open("", "orders", READERS_ALL);
+    struct series_request r;
+    while (next_request(c, &r)) {
         if (s->code != 0 && r.kind == s->failing) {
             s->n_failed++;
-            readers_check_reply(c, s->code, "a\033reason", NULL);
+            send_reply(c, s->code, "a\033reason", NULL);
         } else {
             serve_request(s, c, &r);
         }
@@ -289,9 +302,9 @@ static void jobs_that_write_to_the_stream_are_named(void **state)
 static unsigned check_kcl(unsigned renews_ms, bool is_identified, struct stream_readers *found)
 {
     const struct scripted_cluster s = {.n_applications = 1};
-    struct readers_check *c = readers_check_open("", "orders");
+    struct readers_check *c = readers_check_open("", "orders", READERS_ALL);
     unsigned waited_ms = 0, notices = 0;
-    for (struct readers_request r; readers_check_next(c, &r);) {
+    for (struct series_request r; next_request(c, &r);) {
         waited_ms += r.delay_ms;
         notices += r.notice != NULL;
         if (r.kind != FRAME_APPLICATION) {
@@ -311,7 +324,7 @@ static unsigned check_kcl(unsigned renews_ms, bool is_identified, struct stream_
         info.n_workers = worker.seen_ms_ago < 30000;
         Sluice__ApplicationReply reply = SLUICE__APPLICATION_REPLY__INIT;
         reply.application = &info;
-        readers_check_reply(c, 0, "", &reply.base);
+        send_reply(c, 0, "", &reply.base);
     }
     assert_int_equal(notices, 1);
     *found = *readers_check_result(c);

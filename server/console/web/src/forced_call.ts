@@ -3,10 +3,11 @@ import { ApiError, call } from "./api";
 import { h } from "./dom";
 import { confirmAction } from "./jobs/dialog";
 
-/** Like call(). Throws the refusal if the user does not accept the loss. */
-export async function callOrForce(name: string, message: object): Promise<void> {
+/** Like call(). Resolves to true if it was forced. Throws the refusal if the user declines. */
+export async function callOrForce(name: string, message: object): Promise<boolean> {
   try {
     await call(name, message);
+    return false;
   } catch (e) {
     if (!(e instanceof ApiError) || e.reason !== "LOSS") throw e;
     const forced = await confirmAction({
@@ -16,5 +17,6 @@ export async function callOrForce(name: string, message: object): Promise<void> 
       run: () => call(name, { ...message, force: true }),
     });
     if (!forced) throw new ApiError(e.code, e.message, "", e.status);
+    return true;
   }
 }

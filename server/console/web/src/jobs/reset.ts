@@ -1,6 +1,7 @@
 // Dialogs that move an application or a job to another position in its streams.
 import { ApiError, call, nodeTime, pause } from "../api";
 import { h } from "../dom";
+import { callOrForce } from "../forced_call";
 import { applicationStream } from "../internal_stream";
 import type { PermissionCheck } from "../may";
 import { confirmAction } from "./dialog";
@@ -68,15 +69,16 @@ async function resumeFrom(k: Kind, name: string, position: Position, signal: Abo
   await awaitNoWorkers(stream, signal);
   // latest() reads its stream from the oldest record. Workers apply the start to other streams.
   const readsChangelog = query !== undefined && query.engine !== 0 && /latest/i.test(query.text);
+  let force = false;
   try {
     const from = readsChangelog ? { kind: "TRIM_HORIZON" } : start;
-    await call("application_reset", { stream, start: from });
+    force = await callOrForce("application_reset", { stream, start: from });
   } catch (e) {
     const neverStarted = e instanceof ApiError && ["INVALID", "NOT_FOUND"].includes(e.code);
     if (!neverStarted) throw e;
   }
   const job = { kind: k.kind, name, query: { start } };
-  await call("job_change", { change: "RESUME", job, kafka_output: true });
+  await callOrForce("job_change", { change: "RESUME", job, kafka_output: true, force });
 }
 
 export const restartQuery = (k: Kind, name: string): Promise<boolean> =>
