@@ -77,6 +77,28 @@ def refused(
             equal(what + ": status", e.response["ResponseMetadata"]["HTTPStatusCode"], status)
 
 
+def with_member(call: Callable[..., Any], *path: str) -> Callable[..., Any]:
+    """Makes a call send a key's ARN as a member that Debian's botocore is too old to know."""
+
+    def add(params: Any, **_: Any) -> None:
+        body = parent = json.loads(params["body"])
+        for name in path[:-1]:
+            parent = parent[name]
+        parent[path[-1]] = f"arn:aws:kms:us-east-1:{account}:key/k"
+        params["body"] = json.dumps(body).encode()
+
+    def send(**members: Any) -> Any:
+        for c in clients:
+            c.meta.events.register("before-call.lambda", add)
+        try:
+            return call(**members)
+        finally:
+            for c in clients:
+                c.meta.events.unregister("before-call.lambda", add)
+
+    return send
+
+
 def make(name: str, **more: Any) -> Any:
     members = {
         "FunctionName": name,
@@ -241,9 +263,9 @@ def errors() -> None:
         FunctionName="echo:1",
         Qualifier="2",
     )
-    key, invalid = f"arn:aws:kms:us-east-1:{account}:key/k", "InvalidParameterValueException"
-    code = {"ZipFile": archive(), "SourceKMSKeyArn": key}
-    refused("a key of the code", invalid, make, "SourceKMSKeyArn", 400, name="x", Code=code)
+    create_with_key = with_member(make, "Code", "SourceKMSKeyArn")
+    invalid = "InvalidParameterValueException"
+    refused("a key of the code", invalid, create_with_key, "SourceKMSKeyArn", 400, name="x")
     refused(
         "a wrong role",
         "ValidationException",
@@ -381,11 +403,11 @@ def mappings() -> None:
     refused(
         "a key of the filters",
         "InvalidParameterValueException",
-        f().update_event_source_mapping,
+        with_member(f().update_event_source_mapping, "KMSKeyArn"),
         "KMSKeyArn",
         400,
         UUID=uuid,
-        KMSKeyArn=f"arn:aws:kms:us-east-1:{account}:key/k",
+        BatchSize=10,
     )
     refused(
         "the pair again",
