@@ -2,12 +2,43 @@
 #include "server/access/copy_rights.h"
 
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 
+#include "proto/base.h"
 #include "proto/error.h"
 #include "server/access/access_identity.h"
+#include "server/access/request_context.h"
 #include "server/access/rights.h"
 #include "server/state/map/map_origins.h"
+
+static bool is_allowed(const struct access *a, const struct access_question *q, bool *lasting)
+{
+    bool lasts = true;
+    int code = access_allows(a, q, &lasts, NULL);
+    if (lasting != NULL) {
+        *lasting = *lasting && lasts;
+    }
+    return code == SLUICE_E_OK;
+}
+
+/* Returns true if the request is allowed, but only by statements with NotResource. */
+static bool is_allowed_by_exclusion(const struct access *a, const struct access_question *q,
+                                    bool *lasting)
+{
+    struct request_context context = q->brings != NULL ? *q->brings : (struct request_context){0};
+    struct policy_value *values = xcalloc(context.n + 1, sizeof *values);
+    for (unsigned i = 0; i < context.n; i++) {
+        values[i] = context.values[i];
+    }
+    values[context.n++].key = POLICY_KEY_NO_EXCLUSIONS;
+    context.values = values;
+    struct access_question without = *q;
+    without.brings = &context;
+    bool needs_exclusion = !is_allowed(a, &without, lasting) && is_allowed(a, q, lasting);
+    free(values);
+    return needs_exclusion;
+}
 
 int copy_rights_check(const struct access *a, const struct cluster_map *map,
                       const struct access_question *q, bool *lasting, char err[ERR_MAX])
@@ -30,7 +61,14 @@ int copy_rights_check(const struct access *a, const struct cluster_map *map,
     original.carries = &tags;
     for (unsigned i = 0; s != NULL && map_origins_get_name(s, i, name); i++) {
         snprintf(arn, sizeof arn, "%.*s%s%s", (int)(start - q->resource), q->resource, name, end);
-        if (access_any_denies(a, &original, lasting, err) != SLUICE_E_OK) {
+        bool lasts = true;
+        int code = is_allowed_by_exclusion(a, q, lasting)
+                       ? access_allows(a, &original, &lasts, err)
+                       : access_any_denies(a, &original, &lasts, err);
+        if (lasting != NULL) {
+            *lasting = *lasting && lasts;
+        }
+        if (code != SLUICE_E_OK) {
             if (err != NULL) {
                 err_append(err, " (on stream %s, of which this is a copy)", name);
             }

@@ -20,6 +20,7 @@
 #include "server/access/job_role.h"
 #include "server/access/job_state_rights.h"
 #include "server/access/job_tags.h"
+#include "server/access/key_rights.h"
 #include "server/access/log_rights.h"
 #include "server/access/managed_policy.h"
 #include "server/access/recovery_rights.h"
@@ -405,16 +406,9 @@ int rights_shard(const struct rights *r, const struct caller *caller, uint8_t ki
     int code = choose(r, caller, c, &m, lasting, asked, why);
     bool uses_key = kind == FRAME_PUT || kind == FRAME_FETCH || kind == FRAME_SUBSCRIBE;
     bool key_lasting = true;
-    /* As in AWS, the users of a log group need no permission on its key. A query has its source's
-     * key, and its permission is checked when it reads the source. */
-    bool exempt = internal_stream_is_of(s->name, INTERNAL_OF_LOG_GROUP) ||
-                  internal_stream_is(s->name, INTERNAL_DEAD_LETTERS) || /* likewise a reader's */
-                  (internal_stream_is(s->name, INTERNAL_QUERY_ROWS) &&
-                   acting_owns_stream(caller, s->account, s->name)) ||
-                  map_view_is_written_by(s, caller->account, caller->job);
-    if (code == 0 && uses_key && !exempt) {
-        const struct map_stream *source = map_copy_source(r->map, s->account, s->name);
-        s = source != NULL ? source : s;
+    /* The keys of a log group are checked for each batch that is read. */
+    uses_key = uses_key && !internal_stream_is_of(s->name, INTERNAL_OF_LOG_GROUP);
+    if (code == 0 && uses_key && (s = key_rights_find_subject(r, caller, s)) != NULL) {
         code = rights_stream_key(r, caller, kind == FRAME_PUT, s, &key_lasting, asked, why);
     }
     if (lasting != NULL) {

@@ -402,7 +402,9 @@ static enum policy_effect statement_judge(const struct policy_statement *s, cons
     bool deny = !s->allow;
     enum policy_effect effect =
         s->principals.n > 0 ? principals_apply(&s->principals, r, deny) : POLICY_ALLOWS;
-    if (effect == POLICY_SILENT || !covers_request(s, r, lasting)) {
+    if (effect == POLICY_SILENT || !covers_request(s, r, lasting) ||
+        (s->allow && s->resources.negated &&
+         context_find(r, POLICY_KEY_NO_EXCLUSIONS, &(unsigned){0}) != NULL)) {
         return POLICY_SILENT;
     }
     *lasting = *lasting && !s->conditions_vary;

@@ -25,6 +25,8 @@ enum policy_key {
     POLICY_KEY_CURRENT_TIME = POLICY_KEYS_LASTING, POLICY_KEY_EPOCH_TIME, POLICY_KEY_TOKEN_ISSUE_TIME, POLICY_KEYS
 };
 extern const char *const policy_keys[POLICY_KEYS];
+/* If a request has this key, no Allow with NotResource applies to it. */
+#define POLICY_KEY_NO_EXCLUSIONS "sluice:(no exclusions)"
 #define POLICY_KEY_OF_TAGS "aws:ResourceTag/"
 #define POLICY_KEY_OF_REQUEST_TAGS "aws:RequestTag/"
 #define POLICY_KEY_OF_ENCRYPTION "kms:EncryptionContext:"

@@ -60,6 +60,7 @@ struct shard_batches {
     bool remote;                         /* converted batches are compressed with LZ4 */
     bool from_horizon;                   /* a dense run of the copy may begin after the offset */
     bool uncommitted;                    /* it also gets open and aborted transactions */
+    bool is_search;                      /* the caller gets no records, and so needs no key */
     uint64_t connection;                 /* of the last read */
     /* The batch that has `needs_offset` takes `needs_bytes` of fetch-memory when converted. */
     uint64_t needs_offset, needs_bytes;
@@ -89,6 +90,11 @@ uint64_t shard_batches_weight(const struct shard_batches *b, uint64_t from);
 /* Also fine if nothing was begun or it still waits for room; not while it reads. The shard may be gone after it. */
 void shard_batches_end(struct shard_batches *b);
 
+/* Drops the stored batches from this index on. If none is left, the read fails with `code`. */
+void shard_batches_end_before(struct shard_batches_read *read, unsigned batch, int code,
+                              const char *reason);
+/* shard_lock.c: ends the read before the first stored batch whose key the caller may not use. */
+void shard_lock_filter_read(struct shard_batches_read *read);
 /* shard_lock.c: returns the code to report when the sealer has refused `key` with `code`, and may
  * set *err. KEY_NOT_FOUND becomes KEY_UNAVAILABLE if this node may not have received the key. */
 int shard_key_code(struct shard *s, const uint8_t key[16], int code, const char **err);

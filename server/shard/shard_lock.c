@@ -1,7 +1,10 @@
-/* A shard's refusals because of unusable keys. The internal streams and views that are derived
- * from a source's records are locked while the source's key is unusable. This also covers data that
- * another key encrypts, or none. */
+/* A shard's refusals because of unusable or forbidden keys. The internal streams and views that are
+ * derived from a source's records are locked while the source's key is unusable. This also covers
+ * data that another key encrypts, or none. */
+#include "proto/batch_seal.h"
 #include "proto/util/err.h"
+#include "server/access/key_rights.h"
+#include "server/audit/audit.h"
 #include "server/keys/key_error.h"
 #include "server/shard/shard.h"
 #include "server/shard/shard_batches.h"
@@ -59,4 +62,59 @@ int shard_lock_code(struct shard *s, const char **err)
     }
     *err = s->lock_code != 0 ? s->lock_reason : *err;
     return s->lock_code;
+}
+
+static int authorize_key(struct shard *s, const struct caller *caller, const uint8_t key[16],
+                         struct rights_asked *asked, char err[ERR_MAX])
+{
+    const struct rights r = lane_rights(s->lane);
+    const struct cluster_key *k = r.map != NULL ? cluster_keys_find(r.map->keys, key) : NULL;
+    if (k != NULL && k->own) {
+        return SLUICE_E_OK;
+    }
+    const struct map_stream *m =
+        r.map != NULL ? cluster_map_stream_by_id(r.map, s->state.identity.stream_id) : NULL;
+    return m != NULL && r.access != NULL
+               ? key_rights_check_batch(&r, caller, m, key, asked, err)
+               : err_code(SLUICE_E_NOT_READY, err,
+                          "this node has not loaded the stream's policies");
+}
+
+void shard_lock_filter_read(struct shard_batches_read *read)
+{
+    const struct shard_batches *b = read->owner;
+    struct shard *s = b->shard;
+    if (b->caller == NULL || b->is_search || caller_may_all(b->caller)) {
+        return;
+    }
+    const uint8_t *allowed = NULL;
+    for (unsigned i = 0; i < read->read.n; i++) {
+        const void *batch = read->read.reads[i].data;
+        size_t len = read->read.reads[i].place.len;
+        const uint8_t *key =
+            batch_is_sealed(batch) && len >= BATCH_DATA_KEY
+                ? keyring_blob_key((struct crypt_bytes){batch_data_key(batch, len), BATCH_DATA_KEY})
+                : NULL;
+        if (key == NULL || (allowed != NULL && memcmp(key, allowed, 16) == 0)) {
+            continue;
+        }
+        struct rights_asked asked;
+        char err[ERR_MAX];
+        int code = authorize_key(s, b->caller, key, &asked, err);
+        if (code == SLUICE_E_OK) {
+            allowed = key;
+            continue;
+        }
+        if (i == 0 && code == SLUICE_E_DENIED) {
+            lane_audit(s->lane, &(struct audit_event){.action = asked.action,
+                                                      .resource = asked.resource,
+                                                      .caller = b->caller,
+                                                      .outcome = AUDIT_DENIED,
+                                                      .reason = err});
+        }
+        err_set(get_reason_buffer(s), "%s", err);
+        s->lock_map_version = 0; /* the lock's reason was overwritten */
+        shard_batches_end_before(read, i, code, s->lock_reason);
+        return;
+    }
 }

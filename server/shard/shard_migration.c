@@ -34,20 +34,6 @@ int shard_migration_check_put(const struct shard *s, const struct put *put, cons
     return 0;
 }
 
-static void end_read_before(struct shard_batches_read *read, unsigned batch)
-{
-    struct batch_read *r = &read->read;
-    while (r->n > batch) {
-        r->next_offset -= r->counts[--r->n];
-        journal_unpin(&r->reads[r->n]);
-    }
-    if (r->n == 0) {
-        read->code = SLUICE_E_NOT_SUPPORTED;
-        read->why = "the next records were migrated from Kafka with gaps in their offsets, and "
-                    "this client cannot skip those; upgrade the client";
-    }
-}
-
 void shard_migration_filter_read(struct shard_batches_read *read)
 {
     struct batch_read *r = &read->read;
@@ -57,7 +43,10 @@ void shard_migration_filter_read(struct shard_batches_read *read)
             continue;
         }
         if ((read->owner->accepts & BATCH_ACCEPTS_SPARSE) == 0) {
-            end_read_before(read, i);
+            shard_batches_end_before(
+                read, i, SLUICE_E_NOT_SUPPORTED,
+                "the next records were migrated from Kafka with gaps in their "
+                "offsets, and this client cannot skip those; upgrade the client");
             return;
         }
         uint64_t absent = batch_estimate_absent(batch, r->offset);

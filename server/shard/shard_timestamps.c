@@ -204,6 +204,7 @@ static void on_leader_confirmed(struct group_fresh *g, int status)
         .high = end};
     x->batches.uncommitted = r->uncommitted;
     x->batches.caller = r->caller;
+    x->batches.is_search = true;
     shard_pin(s);
     run_search(&x->batches);
 }
