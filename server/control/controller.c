@@ -519,6 +519,8 @@ static void free_if_closed(struct controller *c)
     health_close(c);
     config_close(c);
     controller_access_close(c);
+    free(c->review.listing);
+    free(c->review.listed);
     controller_history_close(c);
     job_usage_close(c);
     controller_store_free(c);

@@ -276,6 +276,7 @@ struct controller {
         unsigned position;           /* 0 between passes */
         bool logs;                   /* the current pass */
         unsigned found, unsafe;      /* unsafe grants of the current pass, and of the last one */
+        char *listing, *listed;      /* likewise all refusable policies, a line each; or NULL */
     } review;
     struct administrator *first;     /* credentials that this node has proposed for the first user, until it is known whether they were taken */
     bool leading;                    /* leader and ready, as last seen */

@@ -13,21 +13,31 @@ struct level_check {
     const char *kind; /* CheckFinding.kind */
     void (*run)(struct controller *c, struct level_notices *notices);
     const char *remedy;
+    bool is_lasting; /* the objects keep working at the level, but not as they are written */
 };
 
 static const struct level_check checks[] = {
     {"key_policy_not_enforced", level_check_key_policies,
      "Before 'sluice cluster release', make sure that the policy allows kms:Decrypt for readers, "
      "kms:GenerateDataKey for writers, and the key's administration. If it names only the "
-     "account's root, the callers' own policies must allow these too."},
+     "account's root, the callers' own policies must allow these too.",
+     false},
     {"job_role_unbound", level_check_job_roles,
      "Update the job with '--role NAME' and an existing role, or with '--role none'. For a "
-     "mapping, do that for its function, and then update the mapping."},
+     "mapping, do that for its function, and then update the mapping.",
+     false},
     {"connection_needs_tls", level_check_connections,
      "Run 'sluice connection update NAME' with '--ca FILE', or with an address that ends in "
      "'?sslmode=verify-full', and then 'sluice connection test NAME'. For a server without TLS, "
-     "use '?sslmode=disable'."},
-    {NULL, NULL, NULL},
+     "use '?sslmode=disable'.",
+     false},
+    {"policy_without_effect", level_check_policies,
+     "Correct the policy, and set it again. Until then, the named part restricts nothing.", true},
+    {"job_member_without_effect", level_check_job_members,
+     "For a server or catalog, check where the records go with 'sluice delivery describe NAME'. "
+     "Then correct or remove the member with the AWS API, or create the job again without it.",
+     true},
+    {NULL, NULL, NULL, false},
 };
 
 static void add_finding(struct level_notices *notices, const char *kind, const char *message,
@@ -59,16 +69,17 @@ void level_notices_add(struct level_notices *notices, const char *format, ...)
 struct level_notices *level_notices_gather(struct controller *c)
 {
     struct level_notices *notices = xcalloc(1, sizeof *notices);
-    if (c->map == NULL || c->map->level >= FEATURE_LEVEL_SAFE_DEFAULTS) {
+    if (c->map == NULL) {
         return notices;
     }
     for (notices->check = checks; notices->check->run != NULL; notices->check++) {
-        notices->check->run(c, notices);
+        if (notices->check->is_lasting || c->map->level < FEATURE_LEVEL_SAFE_DEFAULTS) {
+            notices->check->run(c, notices);
+        }
     }
     if (notices->n_omitted > 0) {
         char message[ERR_MAX];
-        err_set(message, "%zu more stored objects will stop working at feature level %d.",
-                notices->n_omitted, FEATURE_LEVEL_SAFE_DEFAULTS);
+        err_set(message, "%zu more stored objects need a repair.", notices->n_omitted);
         add_finding(notices, "level_notices_omitted", message,
                     "Repair those that are listed, and run this check again.");
     }

@@ -1,6 +1,7 @@
 /* level_notices.h: the stored objects that will stop working at FEATURE_LEVEL_SAFE_DEFAULTS.
- * Below that level, CLUSTER_CHECK has one finding for each. To add a kind of object, declare its
- * check here, and give it a row in level_notices.c. */
+ * Below that level, CLUSTER_CHECK has one finding for each. At every level, it has one for each
+ * object that an earlier release has accepted with a restriction that has no effect. To add a kind
+ * of object, declare its check here, and give it a row in level_notices.c. */
 #ifndef SLUICE_CONTROL_HEALTH_LEVEL_NOTICES_H
 #define SLUICE_CONTROL_HEALTH_LEVEL_NOTICES_H
 
@@ -17,7 +18,7 @@ struct level_notices {
     const struct level_check *check; /* the one that is running */
 };
 
-/* Runs all checks, unless the cluster has reached the level. Never returns NULL. */
+/* Runs the checks that apply at the cluster's level. Never returns NULL. */
 struct level_notices *level_notices_gather(struct controller *c);
 void level_notices_free(struct level_notices *notices);
 
@@ -29,5 +30,7 @@ void level_notices_add(struct level_notices *notices, const char *format, ...)
 void level_check_key_policies(struct controller *c, struct level_notices *notices);
 void level_check_job_roles(struct controller *c, struct level_notices *notices);
 void level_check_connections(struct controller *c, struct level_notices *notices);
+void level_check_policies(struct controller *c, struct level_notices *notices);
+void level_check_job_members(struct controller *c, struct level_notices *notices);
 
 #endif

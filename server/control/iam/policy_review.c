@@ -3,11 +3,13 @@
  * hour, a few in each tick.
  *
  * `cluster check` reports such trust policies and ACLs, the unsafe grants. They are therefore also
- * counted after each change, and logged at once if their number has changed. */
+ * counted after each change, and logged at once if their number has changed. It also lists each
+ * such policy, so all policies are checked continually while there is one. */
 #include <stdlib.h>
 
 #include "proto/aws_partition.h"
 #include "proto/unpack.h"
+#include "proto/util/strbuf.h"
 #include "server/access/action_spelling.h"
 #include "server/access/kafka_acls.h"
 #include "server/access/managed_policy.h"
@@ -15,12 +17,31 @@
 #include "server/policy/policy.h"
 
 enum { INTERVAL_MS = 3600 * 1000, PAUSE_MS = 2000, TICK_BYTES = 32 << 10 };
+enum { LISTING_BYTES_MAX = 64 << 10 };
 
 struct policy_review {
     struct controller *c;
     const char *kind, *account, *name; /* of the object that is being checked */
     size_t bytes;                      /* parsed in this tick */
 };
+
+static bool reviews_all(const struct controller *c)
+{
+    return c->review.logs || c->review.listed != NULL;
+}
+
+static void list_document(const struct policy_review *x, const char *reason)
+{
+    char **listing = &x->c->review.listing;
+    if (*listing != NULL && strlen(*listing) >= LISTING_BYTES_MAX) {
+        return;
+    }
+    struct strbuf text = {0};
+    strbuf_printf(&text, "%s%s=%s in account %s: %s\n", *listing != NULL ? *listing : "", x->kind,
+                  x->name, x->account, reason);
+    free(*listing);
+    *listing = strbuf_detach(&text);
+}
 
 static void review_document(struct policy_review *x, const char *document, enum policy_use use)
 {
@@ -32,10 +53,13 @@ static void review_document(struct policy_review *x, const char *document, enum 
     struct policy *p =
         action_spelling_parse(document, use, aws_partition(x->c->settings->region), true, err);
     x->c->review.found += p == NULL && use == POLICY_OF_TRUST;
-    if (p == NULL && x->c->review.logs) {
+    if (p == NULL && reviews_all(x->c)) {
         for (char *at = err; *at != '\0'; at++) { /* the reason quotes the document */
             *at = (char)(*at == '"' || (uint8_t)*at < ' ' ? '\'' : *at);
         }
+        list_document(x, err);
+    }
+    if (p == NULL && x->c->review.logs) {
         log_warn(x->c->o.log, "a stored policy does not work as written: replace it",
                  "account=%s %s=%s reason=\"%s\"", x->account, x->kind, x->name, err);
     }
@@ -68,14 +92,14 @@ static void review_object(struct policy_review *x, const struct access_object *o
     x->name = o->name;
     if (o->type == ACCESS_KAFKA_ACLS) {
         review_acls(x, o);
-    } else if (o->type == ACCESS_POLICY && x->c->review.logs) {
+    } else if (o->type == ACCESS_POLICY && reviews_all(x->c)) {
         char *document = managed_policy_copy_document(o->body, o->n);
         review_document(x, document, POLICY_OF_IDENTITY);
         free(document);
     } else if (o->type == ACCESS_ROLE) {
         Sluice__RoleInfo *role = sluice__role_info__unpack(unpack_memory(), o->n, o->body);
         review_document(x, role != NULL ? role->trust_policy : "", POLICY_OF_TRUST);
-        for (size_t i = 0; role != NULL && x->c->review.logs && i < role->n_inline_policies; i++) {
+        for (size_t i = 0; role != NULL && reviews_all(x->c) && i < role->n_inline_policies; i++) {
             review_document(x, role->inline_policies[i]->value, POLICY_OF_IDENTITY);
         }
         sluice__role_info__free_unpacked(role, NULL);
@@ -107,7 +131,7 @@ static bool is_review_due(const struct controller *c)
 {
     const struct access_state *s = c->map != NULL ? c->map->access : NULL;
     return c->review.position > 0 || controller_now(c) >= c->review.log_after_ms ||
-           (s != NULL && s->version != c->review.version &&
+           (s != NULL && (s->version != c->review.version || c->review.listed != NULL) &&
             controller_now(c) >= c->review.after_ms);
 }
 
@@ -118,6 +142,9 @@ static void end_review(struct controller *c)
     } else if (c->review.found != c->review.unsafe) {
         c->review.log_after_ms = 0;
     }
+    free(c->review.listed);
+    c->review.listed = c->review.listing;
+    c->review.listing = NULL;
     c->review.after_ms = controller_now(c) + PAUSE_MS;
     c->review.unsafe = c->review.found;
     c->review.position = c->review.found = 0;
@@ -136,7 +163,7 @@ void policy_review_step(struct controller *c)
     }
     struct policy_review x = {.c = c};
     unsigned streams = map->access->n, keys = streams + map->n_streams;
-    unsigned end = c->review.logs ? keys + map->keys->n_keys : streams;
+    unsigned end = reviews_all(c) ? keys + map->keys->n_keys : streams;
     while (x.bytes < TICK_BYTES && c->review.position < end) {
         unsigned i = c->review.position++;
         if (i < streams) {

@@ -4,6 +4,7 @@ Usage: roles_fields.py SLUICE PART...
 """
 
 import json
+import re
 import sys
 from typing import Any
 
@@ -13,6 +14,7 @@ from roles import IAM, STREAM, create_role, refused, sluice, trust
 from roles_jobs import archive, functions
 
 KEY = "arn:aws:kms:us-east-1:000000000000:key/12345678-1234-1234-1234-123456789012"
+CHECK = "-o", "json", "cluster", "check"
 OWNER = "111122223333"
 BUCKET = {"RoleARN": ROLE, "BucketARN": "arn:aws:s3:::lake"}
 firehose, analytics = aws("firehose"), aws("kinesisanalytics")
@@ -150,6 +152,11 @@ def endpoints() -> None:
     refused("a change of the server", "ClusterEndpoint names", update_delivery, name="d0", **update)
     template = {"Role": IAM + "role/any", "VpcConfig": {"SubnetIds": ["subnet-1"]}}
     equal("an emulator accepts roles and networks", error_of(create_function, **template), "")
+    check("cluster check accepts these jobs", "does not follow" not in sluice.run(*CHECK)[1])
+    moved = "https://" + host.replace("logs", "other")
+    sluice("connection", "update", "opensearch", "--address", moved)
+    listed = re.findall(r"Job delivery:(\w+) of account \d+ has a (\w+)", sluice.run(*CHECK)[1])
+    equal("until their connection moves", listed, [("d0", "ClusterEndpoint"), ("d2", "DomainARN")])
 
 
 for part in sys.argv[2:]:

@@ -1,6 +1,7 @@
 #!/bin/bash
 # The last release's jobs with unknown roles, and its connections without an sslmode, keep working
 # while the feature level is held. `cluster check` lists them, and they stop at level 19.
+# It also lists, at every level, the restrictions that the release has stored without effect.
 release=last
 network=own
 . "$(dirname "${BASH_SOURCE[0]}")/released.bash"
@@ -40,7 +41,21 @@ reveals() { # NAME: a test of the connection sends its password
 }
 withholds() { ! reveals "$1" && says 'does not support SSL'; }
 notices() {
-    "$sluice" -o json cluster check | grep -oP '(Job|Connection) \K[^ ]+(?= of account)' | xargs
+    "$sluice" -o json cluster check | grep -oP '(Job|Connection) \K[^ ]+(?= of account \d+ will)' | xargs
+}
+list_restrictions() {
+    "$sluice" -o json cluster check | grep -oP 'policy=\w+|Job \S+ of account \d+ has a \K\w+' | xargs
+}
+set_policy() { # PROGRAM ACTION
+    echo '{"Statement": [{"Effect": "Deny", "Action": "'"$2"'", "Resource": "*"}]}' >"$work/policy"
+    "$1" policy set typo "$work/policy"
+}
+create_firehose() { # NAME MEMBERS
+    curl -sS --fail-with-body --aws-sigv4 "aws:amz:$AWS_DEFAULT_REGION:firehose" \
+        --user "$AWS_ACCESS_KEY_ID:$AWS_SECRET_ACCESS_KEY" \
+        -H 'Content-Type: application/x-amz-json-1.1' \
+        -H 'X-Amz-Target: Firehose_20150804.CreateDeliveryStream' \
+        -d "{\"DeliveryStreamName\": \"$1\", $2}" "$KINESIS_ENDPOINT/"
 }
 shows() { exits 0 "$sluice" delivery describe "$1" && says "$2"; }
 
@@ -52,6 +67,20 @@ for name in fixed typo; do
     did "$old/sluice" delivery create $name --to http --role $typo
 done
 did "$old/sluice" delivery create plain --to http
+did set_policy "$old/sluice" kinesis:GetRekords
+did "$old/sluice" role create firehose --for delivery
+did "$old/sluice" connection create search --kind opensearch --address http://127.0.0.1:9
+SLUICE_SECRET=secret did "$old/sluice" connection create lake --kind s3 --user u \
+    --address http://127.0.0.1:9
+role='"RoleARN": "arn:aws:iam::000000000000:role/firehose"'
+bucket=$role', "BucketARN": "arn:aws:s3:::lake"'
+for name_port in right:9 wrong:8; do
+    did create_firehose "${name_port%:*}" '"AmazonopensearchserviceDestinationConfiguration": {
+        "ClusterEndpoint": "http://127.0.0.1:'"${name_port#*:}"'", "IndexName": "i", '"$role"',
+        "S3Configuration": {'"$bucket"'}}'
+done
+did create_firehose keyed '"S3DestinationConfiguration": {'"$bucket"', "EncryptionConfiguration":
+    {"KMSEncryptionConfig": {"AWSKMSKeyARN": "arn:aws:kms:us-east-1:000000000000:key/1"}}}'
 did "$old/sluice" cluster hold
 did "$old_cluster" stop 1 --dir "$dir"
 did "$cluster" start 1 --dir "$dir"
@@ -73,6 +102,11 @@ check "the remedies end the notices" until_prints 10 'delivery:typo remote' noti
 
 did "$sluice" cluster release
 check "the job stops" until_ok 30 shows typo 'stuck: .*not as its role'
+check "restrictions without effect are listed" \
+    until_prints 20 'policy=typo KMSEncryptionConfig ClusterEndpoint' list_restrictions
+did set_policy "$sluice" kinesis:GetRecords
+did "$sluice" delivery delete wrong --force
+check "until they are repaired" until_prints 20 KMSEncryptionConfig list_restrictions
 check "its other updates are refused" exits 1 "$sluice" delivery update typo --every 8s
 check "the other jobs run" shows fixed '^state +running'
 did "$sluice" role create typo --for delivery
