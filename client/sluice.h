@@ -241,12 +241,12 @@ int sluice_producer_put_extras(struct sluice_producer *p, const struct sluice_re
                                const struct batch_extras *x, sluice_put_cb cb, void *user);
 /* With distribution AUTO: the next record goes to another shard, even if the batch has room. */
 void sluice_producer_next_shard(struct sluice_producer *p);
-/* cb runs when every record accepted before is completed. Several may wait. */
+/* cb runs when all earlier records are completed; then check sluice_producer_error(). Several may wait. */
 void sluice_producer_flush(struct sluice_producer *p, void (*cb)(void *user), void *user);
 /* Records not completed: those never sent are completed as rejected, those sent as unknown, before this call returns (within a put's
  * callback: the other records of that batch right after it). Flush first if that is not wanted. */
 void sluice_producer_close(struct sluice_producer *p);
-/* Why the producer cannot work (the stream does not exist ...), or 0. *message says it in words; if there is nothing of that kind,
+/* Why the producer cannot work (the stream does not exist ...), or else the first failure of a record without a callback, or 0. *message describes it; with 0, it is
  * why sluice_producer_put() refused the last record that it refused, or "". It may be NULL. */
 int sluice_producer_error(const struct sluice_producer *p, const char **message);
 uint32_t sluice_producer_shards(const struct sluice_producer *p); /* open shards; 0 while the map is not known */

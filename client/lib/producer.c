@@ -243,6 +243,10 @@ void producer_complete(struct queue *q, struct out_batch *b, int code, enum slui
     for (uint32_t i = 0; i < b->count; i++) {
         if (b->entries[i].cb != NULL) {
             b->entries[i].cb(&r, b->entries[i].user);
+        } else if (code != 0 && p->unreported == 0) {
+            p->unreported = code;
+            snprintf(p->unreported_text, sizeof p->unreported_text, "%s",
+                     message[0] != '\0' ? message : sluice_error_text(code));
         }
         r.offset++;
     }
@@ -606,10 +610,11 @@ void sluice_producer_flush(struct sluice_producer *p, void (*cb)(void *user), vo
 
 int sluice_producer_error(const struct sluice_producer *p, const char **message)
 {
+    bool has_lost_record = p->error == 0 && p->unreported != 0;
     if (message != NULL) {
-        *message = p->error_text;
+        *message = has_lost_record ? p->unreported_text : p->error_text;
     }
-    return p->error;
+    return has_lost_record ? p->unreported : p->error;
 }
 
 uint32_t sluice_producer_shards(const struct sluice_producer *p)

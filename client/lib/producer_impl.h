@@ -157,6 +157,8 @@ struct sluice_producer {
     unsigned resolving;     /* calls that will come back to this producer: it is freed after them */
     int error;
     char error_text[SLUICE_MESSAGE_MAX]; /* of `error`; without one, why the last put was refused */
+    int unreported; /* the first failure of a record without a callback */
+    char unreported_text[SLUICE_MESSAGE_MAX];
     struct sluice_producer_stats stats;
     int limit_code; /* of the last THROTTLED, NO_SPACE or BUSY reply */
     enum sluice_reason limit_reason;

@@ -239,6 +239,49 @@ static void test_delivery_timeout_tells_rejected(void **state)
     load_close(l);
 }
 
+static void stop_loop(void *user)
+{
+    env_stop(((struct fake *)user)->env);
+}
+
+static void ignore_result(const struct sluice_put_result *r, void *user)
+{
+    (void)r;
+    (void)user;
+}
+
+static void test_a_failure_without_a_callback_is_the_producers_error(void **state)
+{
+    (void)state;
+    struct fake *f = fake_open(1);
+    f->on_put = never_ready;
+    struct sluice_client *c = fake_client(f, NULL);
+    struct sluice_producer *p;
+    const struct sluice_producer_options o = {.delivery_timeout_ms = 300};
+    assert_int_equal(sluice_producer_open(c, "s", &o, &p), 0);
+    fake_until(f, sluice_producer_shards(p) == 1);
+    const struct sluice_record r = {.key = "k", .key_len = 1};
+    const sluice_put_cb callbacks[] = {ignore_result, NULL};
+    for (size_t i = 0; i < ARRAY_LEN(callbacks); i++) {
+        const char *message;
+        assert_int_equal(sluice_producer_put(p, &r, callbacks[i], NULL), 0);
+        sluice_producer_flush(p, stop_loop, f);
+        fake_finish(f);
+        assert_int_equal(sluice_producer_error(p, &message) != 0, callbacks[i] == NULL);
+        assert_int_equal(message[0] != '\0', callbacks[i] == NULL);
+    }
+    f->on_put = NULL;
+    assert_int_equal(sluice_producer_put(p, &r, NULL, NULL), 0);
+    sluice_producer_flush(p, stop_loop, f);
+    fake_finish(f);
+    assert_int_equal(f->shards[0].n_batches, 1); /* the producer still works */
+    assert_int_not_equal(sluice_producer_error(p, NULL), 0);
+    sluice_producer_close(p);
+    sluice_client_close(c, NULL, NULL);
+    fake_run(f, 20);
+    fake_close(f);
+}
+
 /* Records of two shards that merge; nobody takes anything. */
 struct two { struct later put, merge; struct sluice_producer *producer; uint64_t ended_ns[2]; unsigned ended; struct fake *fake; };
 static struct two two;
@@ -610,6 +653,7 @@ int main(void)
         cmocka_unit_test(test_without_idempotence_an_unknown_outcome_is_told),
         cmocka_unit_test(test_delivery_timeout_tells_rejected),
         cmocka_unit_test(test_delivery_timeout_tells_unknown),
+        cmocka_unit_test(test_a_failure_without_a_callback_is_the_producers_error),
         cmocka_unit_test(test_a_refused_batch_does_not_block),
         cmocka_unit_test(test_putting_again_from_the_callback),
         cmocka_unit_test(test_a_forgotten_producer_starts_a_new_epoch),
