@@ -114,6 +114,10 @@ struct csv_layout csv_layout_parse(struct convert_step *s, const char *p, size_t
         if (is_filled(&column)) {
             match_column(s, &layout, i, column.data, false);
         }
+        if (layout.fields[i] == CSV_NO_FIELD &&
+            (!is_filled(&column) || str_in_list(column.data, s->plain_names, s->n_names))) {
+            layout.fields[i] = CSV_UNNAMED;
+        }
     }
     layout.by_name = layout.matched == s->n_names || layout.matched == layout.columns;
     strbuf_free(&column);
@@ -125,7 +129,9 @@ size_t csv_layout_find_field(const struct csv_layout *layout, size_t n_names, si
     if (layout == NULL || !layout->by_name || !layout->moved) {
         return column < n_names ? column : CSV_NO_FIELD;
     }
-    return column < layout->columns ? layout->fields[column] : CSV_NO_FIELD;
+    return column < layout->columns && layout->fields[column] != CSV_UNNAMED
+               ? layout->fields[column]
+               : CSV_NO_FIELD;
 }
 
 const char *csv_layout_warning(const struct csv_layout *layout, size_t n_names)

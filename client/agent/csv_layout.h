@@ -11,9 +11,11 @@
 #include "client/agent/steps.h"
 
 #define CSV_NO_FIELD SIZE_MAX
+/* In `fields`: a column that no name can select, because it is blank or repeats a listed name. */
+#define CSV_UNNAMED (SIZE_MAX - 1)
 
 struct csv_layout {
-    size_t *fields; /* for each column, the index of its name, or CSV_NO_FIELD */
+    size_t *fields; /* for each column, the index of its name, CSV_NO_FIELD or CSV_UNNAMED */
     size_t columns;
     size_t filled, matched; /* numbers of columns that are not blank, and that have a name */
     bool by_name;           /* `fields` applies, rather than the position */

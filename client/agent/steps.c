@@ -221,16 +221,16 @@ static bool csv_step_open(struct convert_step *s, const json_t *option, struct c
     return csv_open(&s->csv, s->delimiter, err) || option_error(e, "delimiter", err);
 }
 
-/* Splits a line into s->values, in the order of the names, and sets s->warning. Sets *excess to
- * the offset of the first value that neither the names nor the header cover, or to n. Returns false
- * if all columns are empty. */
+/* Splits a line into s->values, in the order of the names, and sets s->warning. Fills `excess`
+ * with the values that neither the names nor the header cover. Returns false if all columns are
+ * empty. */
 static bool read_columns(struct convert_step *s, const struct csv_layout *layout, const char *p,
-                         size_t n, size_t *excess)
+                         size_t n, struct strbuf *excess)
 {
     struct strbuf unnamed = {0};
     size_t columns = 0, named = 0, spaced = 0;
     bool filled = false, omitted = false, unclosed = false, spaced_quote = false;
-    *excess = n;
+    bool has_rest = false;
     for (size_t at = 0; at <= n; columns++) {
         const size_t start = at;
         size_t field = csv_layout_find_field(layout, s->n_names, columns);
@@ -242,9 +242,15 @@ static bool read_columns(struct convert_step *s, const struct csv_layout *layout
             spaced_quote || (after_space && column->data[strspn(column->data, " ")] == '"');
         filled = filled || column->len > 0;
         if (field == CSV_NO_FIELD) {
-            bool deselected = layout != NULL && layout->by_name && columns < layout->columns;
+            bool in_header = layout != NULL && layout->by_name && columns < layout->columns;
             omitted = omitted || column->len > 0;
-            *excess = !deselected && column->len > 0 ? min_u64(*excess, start) : *excess;
+            if (column->len > 0 && !has_rest &&
+                (!in_header || layout->fields[columns] == CSV_UNNAMED)) {
+                has_rest = !in_header;
+                strbuf_puts(excess, excess->len > 0 ? "," : "");
+                strbuf_add(excess, has_rest ? p + start : column->data,
+                           has_rest ? n - start : column->len);
+            }
             continue;
         }
         s->values[field].present = true;
@@ -260,9 +266,10 @@ static bool read_columns(struct convert_step *s, const struct csv_layout *layout
     } else if (unclosed) {
         s->warning = "a quoted column continues in the next line; set multiLineStartPattern";
     } else if (omitted && !spaced_quote) {
-        s->warning = *excess == n
-                         ? "the columns that are not in customFieldNames were omitted"
-                         : "the columns after those in customFieldNames are sent as \"unparsed\"";
+        s->warning = excess->len == 0 ? "the columns that are not in customFieldNames were omitted"
+                     : has_rest
+                         ? "the columns after those in customFieldNames are sent as \"unparsed\""
+                         : "the columns without a name of their own are sent as \"unparsed\"";
     } else if (named < s->n_names) {
         s->warning = "there are fewer columns than customFieldNames; the last fields are null";
     } else if (spaced_quote || (spaced > 0 && spaced == columns - 1)) {
@@ -281,7 +288,7 @@ static enum convert_result csv_to_json(struct convert_step *s, const struct reco
         s->warning = NULL;
         return wrap_unparsed(p, n, out);
     }
-    size_t excess;
+    struct strbuf excess = {0};
     bool filled = read_columns(s, from->csv_layout, p, n, &excess);
     strbuf_add(out, "{", 1);
     for (size_t i = 0; i < s->n_names; i++) {
@@ -290,9 +297,10 @@ static enum convert_result csv_to_json(struct convert_step *s, const struct reco
         add_field(out, &s->names[i], v->present ? text : NULL, v->text.len);
         v->present = false;
     }
-    if (excess < n) {
-        add_unparsed(out, p + excess, n - excess);
+    if (excess.len > 0) {
+        add_unparsed(out, excess.data, excess.len);
     }
+    strbuf_free(&excess);
     strbuf_add(out, "}", 1);
     pretty_print_if_set(s, out);
     return filled ? CONVERT_DONE : CONVERT_DROPPED;

@@ -5,6 +5,8 @@
 #define CSV_STEP(more) \
     "{\"optionName\":\"CSVTOJSON\",\"customFieldNames\":[\"id\",\"net\",\"gross\"]" more "}"
 #define ROW(id) "{\"id\":\"" #id "\",\"net\":\"100\",\"gross\":\"119\"}\n"
+#define ROW_WITH(id, unparsed) \
+    "{\"id\":\"" #id "\",\"net\":\"100\",\"gross\":\"119\",\"unparsed\":\"" unparsed "\"}\n"
 
 static void start_csv_flow(const char *options, long header_lines, bool from_start)
 {
@@ -74,7 +76,10 @@ static void test_header_orders_the_columns(void **state)
          NULL},
         {1, "gross,id,net\r119,1,100\r", ROW(1), 1, 0, NULL},
         {2, "id,gross,net\n,EUR,EUR\n1,119,100\n2,119,100\n", ROW(1) ROW(2), 2, 0, NULL},
-        {1, ",id,gross,net\n,1,119,100\nx,2,119,100\n", ROW(1) ROW(2), 1, 1, "were omitted"},
+        {1, ",id,gross,net\n,1,119,100\nx,2,119,100\n", ROW(1) ROW_WITH(2, "x"), 1, 1,
+         "without a name"},
+        {1, "id,,secret,gross,net,net\n1,x,s,119,100,y,z\n", ROW_WITH(1, "x,y,z"), 1, 1,
+         "unparsed"},
         {1, "_id,id,gross,net\nx,1,119,100\n", ROW(1), 1, 1, "were omitted"},
         {1, "#,id,gross,net\nx,1,119,100\n", ROW(1), 1, 1, "were omitted"},
         {0, ",Gross,Id,Net\n,119,1,100\n", ROW(1), 1, 0, NULL},
