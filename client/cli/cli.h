@@ -17,10 +17,13 @@ enum cli_exit { CLI_DONE = 0, CLI_FAILED = 1, CLI_USAGE = 2, CLI_UNKNOWN = 3, CL
 
 /* ---- arguments ---- */
 
+#pragma GCC diagnostic ignored "-Wmissing-field-initializers" /* most options omit `count` */
+enum cli_option_count { CLI_ONCE, CLI_REPEATABLE };
 struct cli_option {
     const char *name; /* without the dashes */
     const char *arg;  /* "N"; NULL: a flag */
-    const char *help; /* an option takes several values only if this has "be repeated" */
+    const char *help;
+    enum cli_option_count count; /* CLI_REPEATABLE: it takes several values; see cli_each_value() */
 };
 enum { CLI_OPTIONS_MAX = 56, CLI_WORDS_MAX = 64, CLI_GIVEN_MAX = 128 };
 

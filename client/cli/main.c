@@ -502,7 +502,7 @@ static int take_option(struct cli *c, char **argv, int argc, int *i)
     const char *flag_value = implied != NULL ? implied : "", *previous = c->values[at];
     c->values[at] = flag ? flag_value : name[len] == '=' ? name + len + 1 : argv[++*i];
     if (previous != NULL && strcmp(previous, c->values[at]) != 0 &&
-        strstr(c->command->options[at].help, "be repeated") == NULL) {
+        c->command->options[at].count != CLI_REPEATABLE) {
         return cli_refuse_repeated(c, c->command->options[at].name);
     }
     if (is_unexpanded_home(&c->command->options[at], c->values[at])) {

@@ -128,6 +128,18 @@ usage query create q 'INSERT INTO a SELECT 1 FROM b' --table 't(id)=s3://bucket/
 usage query create q 'INSERT INTO a SELECT 1 FROM b' --dialect kinesis
 usage query create q 'INSERT INTO a SELECT 1 FROM b' --source a=b
 usage query create q 'INSERT INTO a SELECT 1 FROM b' --partitions 65
+# The unknown option ends each command after its parser has seen the repeated one.
+refuses_twice() { "$sluice" "${@:2}" "$1" a "$1" b --no-such-option 2>&1 | grep -q 'only once'; }
+refuses_twice --shards stream create || fail "a second value of --shards is accepted"
+! refuses_twice --filter mapping create || fail "a job takes only one --filter"
+repeatable=0
+while read -ra words; do
+    repeatable=$((repeatable + 1))
+    ! refuses_twice "${words[@]}" || fail "${words[*]}: its help says that it can be repeated"
+done < <(awk '/^### sluice / { command = substr($0, 12) }
+    /^\| `--.* be repeated/ { print substr($2, 2), command }' \
+    "$root/deploy/manual/reference/commands.md")
+[ $repeatable -gt 20 ] || fail "only $repeatable options can be repeated"
 [ "$("$sluice" --version)" != "" ] || fail "no version"
 command -v man >/dev/null && { man --warnings -l "$man" >/dev/null 2>/tmp/cli_help.$$ && [ ! -s /tmp/cli_help.$$ ] || fail "man page: $(cat /tmp/cli_help.$$)"; rm -f /tmp/cli_help.$$; }
 [ $failed -eq 0 ] && echo "cli_help: ${#commands[@]} commands are documented and completed"

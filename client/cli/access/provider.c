@@ -219,7 +219,7 @@ int provider_format_trust_policy(struct cli *c, char **document)
 
 /* clang-format off */
 #define OPTIONS_PROVIDER \
-    {"client-id", "ID", "accepted audience of tokens; may be repeated"}, \
+    {"client-id", "ID", "accepted audience of tokens; may be repeated", CLI_REPEATABLE}, \
     {"ca", "FILE", "CA certificates of the issuer (default: the system's)"}, \
     {"keys", "FILE", "static JSON Web Key Set, for an issuer that nodes cannot reach"}, \
     {"sign-in-client", "ID", "the client id with which people sign in"}, \

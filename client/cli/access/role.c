@@ -18,7 +18,8 @@ enum { DOCUMENT_KIB = 32, SESSION_MIN_S = 900, SESSION_MAX_S = 43200, TIME_SIZE 
 #define OPTIONS_ROLE \
     {"for", "KIND", "trust the jobs of this kind: function, delivery or query"}, \
     {"provider", "URL", "trust the tokens of this OpenID Connect provider that match --claim"}, \
-    {"claim", "NAME=VALUE", "required claim, with * and ? as wildcards; may be repeated"}, \
+    {"claim", "NAME=VALUE", "required claim, with * and ? as wildcards; may be repeated", \
+     CLI_REPEATABLE}, \
     {"trust", "FILE", "your own trust policy; use - for standard input"}, \
     {"description", "TEXT", "description of the role"}, \
     {"max-session", "DURATION", "longest session, from 1h to 12h (default: 1h)"}, \

@@ -413,8 +413,10 @@ const struct cli_command cli_cluster_check = {
     "whether nodes can be stopped now. The exit status is 0 if the check passes, 4 if the result "
     "is unknown, 6 if shards are unavailable, and otherwise 5. With nodes to stop, it is 0, 4 or "
     "5.",
-    {{"stop", "NODE,...", "check whether these nodes can be stopped together; may be repeated"},
-     {"stop-zone", "ZONE", "check whether all nodes of this zone can be stopped; may be repeated"},
+    {{"stop", "NODE,...", "check whether these nodes can be stopped together; may be repeated",
+      CLI_REPEATABLE},
+     {"stop-zone", "ZONE", "check whether all nodes of this zone can be stopped; may be repeated",
+      CLI_REPEATABLE},
      {"wait", "DURATION", "repeat the check until it passes, for at most this long"},
      {"strict", NULL,
       "also fail for streams with fewer than three replicas, two zones, or a node without a zone"},

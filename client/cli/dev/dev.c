@@ -281,7 +281,8 @@ const struct cli_command cli_dev_command = {
      {"dir", "DIR", "directory for data, logs and delivered files (default: ./sluice-dev)"},
      {"temporary", NULL, "use a new directory in TMPDIR, and delete it at exit"},
      {"exit-with-parent", NULL, "stop when the process that started the command exits"},
-     {"stream", "NAME[:SHARDS]", "create a stream unless it exists; may be repeated"},
+     {"stream", "NAME[:SHARDS]", "create a stream unless it exists; may be repeated",
+      CLI_REPEATABLE},
      {"init", "PATH",
       "before the cluster is ready, run this script or SQL file, or those in this directory in "
       "the order of their names; a file that has succeeded on this data does not run again"},
@@ -289,7 +290,8 @@ const struct cli_command cli_dev_command = {
      {"aws-services", "LIST",
       "direct only these services of COMMAND and --init to the cluster, and leave the other "
       "endpoint variables as they are: " DEV_AWS_SERVICE_NAMES},
-     {"set", "NAME=VALUE", "give the node a setting (see sluiced --help); may be repeated"},
+     {"set", "NAME=VALUE", "give the node a setting (see sluiced --help); may be repeated",
+      CLI_REPEATABLE},
      {"faults", "LIST",
       "run three nodes and inject these faults: " DEV_FAULT_NAMES "; or all; or manual, for only "
       "those of 'sluice dev fault'"},

@@ -87,7 +87,9 @@ static void add_flags(struct cli_command *k, const struct job_option *options, b
             job_option_write_help(o, &help);
         }
         sluice_assert(i + 1 < CLI_OPTIONS_MAX);
-        k->options[i] = (struct cli_option){o->name, o->arg, strbuf_detach(&help)};
+        k->options[i] =
+            (struct cli_option){o->name, o->arg, strbuf_detach(&help),
+                                (o->flags & JOB_OPTION_REPEATED) != 0 ? CLI_REPEATABLE : CLI_ONCE};
     }
 }
 

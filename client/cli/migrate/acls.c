@@ -189,6 +189,7 @@ const struct cli_command cli_migrate_acls = {
     "Copy Kafka's ACLs. Those that Sluice already has are kept.",
     {MIGRATE_SOURCE_OPTIONS,
      MIGRATE_TARGET_OPTIONS,
-     {"exclude", "PATTERN", "omit the ACLs whose line in the output matches; can be repeated"},
+     {"exclude", "PATTERN", "omit the ACLs whose line in the output matches; can be repeated",
+      CLI_REPEATABLE},
      {"dry-run", NULL, "list the source's ACLs; change nothing"}},
     run_acls};

@@ -233,8 +233,10 @@ const struct cli_command cli_migrate_copy = {
      {"dry-run", NULL,
       "list the topics, and what would prevent or change their copy; change nothing"},
      {"once", NULL, "exit when the records that exist now are copied"},
-     {"ignore-config", "PATTERN", "do not copy these topic settings; can be repeated"},
+     {"ignore-config", "PATTERN", "do not copy these topic settings; can be repeated",
+      CLI_REPEATABLE},
      {"accept-loss", "PATTERN",
       "in these topics, continue after records that are too large, or that the source has "
-      "deleted; can be repeated"}},
+      "deleted; can be repeated",
+      CLI_REPEATABLE}},
     run_copy};

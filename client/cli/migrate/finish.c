@@ -297,8 +297,10 @@ const struct cli_command cli_migrate_finish = {
     {MIGRATE_OPTIONS("(required)"),
      {"timeout", "DURATION", "how long to wait for the source to become quiet (default: 1m)"},
      {"without-source", NULL, "if the source is lost: do not check that the copy is complete"},
-     {"ignore-config", "PATTERN", "these limits may be lower than the source's; can be repeated"},
+     {"ignore-config", "PATTERN", "these limits may be lower than the source's; can be repeated",
+      CLI_REPEATABLE},
      {"accept-loss", "PATTERN",
       "finish these topics even if they were trimmed, or if that deletes records which a group has "
-      "yet to read; can be repeated"}},
+      "yet to read; can be repeated",
+      CLI_REPEATABLE}},
     run_finish};

@@ -17,8 +17,8 @@
 #define MIGRATE_OPTIONS(topic_default) \
     MIGRATE_SOURCE_OPTIONS, \
     {"topic", "PATTERN", "a topic's name, with * and ? as wildcards; can be repeated " \
-                         topic_default}, \
-    {"exclude", "PATTERN", "omit these topics; can be repeated"}
+                         topic_default, CLI_REPEATABLE}, \
+    {"exclude", "PATTERN", "omit these topics; can be repeated", CLI_REPEATABLE}
 /* clang-format on */
 #define MIGRATE_ALL_TOPICS "(default: all that do not begin with two underscores)"
 

@@ -681,7 +681,7 @@ const struct cli_command cli_put_command = {
       "with --delete: read the stream to find each key's partitions (default), or assume that the "
       "key is where this command would write it"},
      {"null", NULL, "with --delete: write null values, which are tombstones for Kafka clients"},
-     {"header", "NAME[=VALUE]", "add a header to each record; can be repeated"},
+     {"header", "NAME[=VALUE]", "add a header to each record; can be repeated", CLI_REPEATABLE},
      {"timestamp", "TIME", "set the producer timestamp of each record: " MOMENT_FORMS},
      {"format", "data|json",
       "each line is a record's data (default), or a whole record as 'get --format json' prints it"},

@@ -379,7 +379,8 @@ struct cli_command cli_stream_update = {
     1,
     "Update a stream's settings.",
     {STREAM_CONFIG_OPTION,
-     {"delete-config", "NAME", "return a Kafka topic setting to its default; can be repeated"},
+     {"delete-config", "NAME", "return a Kafka topic setting to its default; can be repeated",
+      CLI_REPEATABLE},
      {"shards", "N",
       "new number of open shards, from half to twice the current number. The key range is divided "
       "equally. With distribution kafka: any higher number"},

@@ -7,7 +7,7 @@
 
 /* clang-format off */
 #define STREAM_CONFIG_OPTION \
-    {"config", "NAME=VALUE", "set a Kafka topic setting; can be repeated"}
+    {"config", "NAME=VALUE", "set a Kafka topic setting; can be repeated", CLI_REPEATABLE}
 /* clang-format on */
 
 /* Validates --config and --delete-config, and merges them into `o` and *record_max. `replicas` is
