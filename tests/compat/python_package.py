@@ -118,6 +118,12 @@ def reads(client):
     for t in range(4):
         mine = [r.data for r in records if r.partition_key == f"key {t}"]
         check("in their order", mine == [b"%d %d" % (t, i) for i in range(RECORDS // 4)], mine[:5])
+    try:
+        outcome = len(client.read("orders"))
+    except sluice.Error as e:
+        outcome = str(e)
+    check("without a limit, a larger result fails", "pass a limit" in str(outcome), outcome)
+    equal("a limit selects the first records", len(client.read("orders", limit=10_000)), 10_000)
     some = records[7]
     after = client.read("orders", shard=some.shard, after=some.sequence_number, limit=1)
     check(

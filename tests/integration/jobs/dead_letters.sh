@@ -95,4 +95,15 @@ check "engine 2 replays the record" holds '.replayed == 1 and .left_out == 0' \
     < <("$sluice" -o json dead-letter replay dead --job query:minutes2 --to again)
 check "with its original bytes" \
     cmp <("$sluice" get again | tail -n 1) <("$sluice" get events | tail -n 1)
+
+list=("$sluice" -o json dead-letter list dead --job delivery:rescued)
+count_letters() { "${list[@]}" "$@" | jq length; }
+seq -f 'not json %g' 999 | "$sluice" put small
+check "1,000 dead letters are listed" until_prints 60 1000 count_letters
+check "without a failure" exits 0 "${list[@]}"
+echo 'not json' | "$sluice" put small
+check "a higher limit lists more" until_prints 60 1001 count_letters --limit 2000
+check "without one, the list fails" exits 1 "${list[@]}"
+check "and advises that" says 'raise --limit'
+check "a chosen limit is no failure" exits 0 "${list[@]}" --limit 5
 finish
