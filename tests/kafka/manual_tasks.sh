@@ -43,6 +43,8 @@ check "tail follows the stream" until_ok 20 is_followed
 stop "$background_pid"
 next_task "find"
 check "the key's record" says '"price": 250'
+must "a group has read the topic" exits 0 sluice group reset billing --stream orders --create \
+    --start latest
 next_task "replay"
 before=$(lag)
 check "all records are pending" [ "$before" = "$(sluice get orders --format json | wc -l)" ]

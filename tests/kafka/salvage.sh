@@ -62,6 +62,7 @@ check "and no other" [ "$(grep -c warning: "$work/err")" = 2 ]
 dir=$work/restored
 must "a new cluster starts" kafka_up --set "store-directory=$work/store"
 must "it is restored" exits 0 "$sluice" cluster restore "$url" --passphrase-file "$work/passphrase"
+check "with a warning about transactions" says 'warning: .*transaction'
 check "offsets, times, keys, values and headers are unchanged" until_ok 20 is_restored
 check "only committed records are visible" until_prints 20 'commit,plain,' \
     read_topic ledger -f '%s,' -X isolation.level=read_committed

@@ -411,7 +411,10 @@ static void use_backup(struct store_restore *x)
     damage_report_add_skipped(&damage, &x->reader);
     details.damage = damage.v;
     details.n_damage = damage.n;
-    details.partial_transactions = backup_reader_may_split_transactions(&x->reader);
+    /* After a dry run with this flag, the command selects a consistent point. Every point lacks
+     * the records of a salvage. */
+    details.partial_transactions = backup_reader_may_split_transactions(&x->reader) &&
+                                   !(x->m->dry_run && x->reader.catalog.salvaged);
     a.details = &details;
     x->reader.machine = NULL;
     x->reader.catalog = (struct backup_catalog){0};
