@@ -45,6 +45,23 @@ check "CSV keeps what is in a text" asks 'a,b "x,""y""",' "SELECT 'x,\"y\"' AS a
 check "JSON" [ "$("$sluice" sql --format json "SELECT 1 AS a, 'ü' AS b")" = '{"a":1,"b":"ü"}' ]
 check "Parquet" exits 0 "$sluice" sql --to "$work/out.parquet" "SELECT region, id FROM orders WHERE id IS NOT NULL"
 check "which is read again" asks 'n 6000' "SELECT count(*) AS n FROM '$work/out.parquet'"
+mkdir "$work/exports"
+for file in "$work"/exports/old.{csv,parquet}; do
+    echo yesterday >"$file"
+    chmod 640 "$file"
+    check "an export of a missing table fails" exits 1 "$sluice" sql --to "$file" 'FROM mistyped'
+    check "as does a later statement" exits 1 "$sluice" sql --to "$file" 'SELECT 1; FROM mistyped'
+    check "and one that follows" exits 1 "$sluice" sql --follow --to "$file" 'FROM mistyped'
+    check "which leaves the file" [ "$(<"$file")" = yesterday ]
+    check "a good export replaces it" exits 0 "$sluice" sql --to "$file" 'SELECT 7 AS a'
+    check "with its permissions" [ "$(stat -c %a "$file")" = 640 ]
+done
+check "Parquet takes one SELECT" exits 1 "$sluice" sql --to "$file" 'SELECT 1 a; SELECT 2 a'
+check "and keeps the old result" asks 'a 7' "FROM '$file'"
+check "or their union" exits 0 "$sluice" sql --to "$file" 'SELECT 1 a UNION ALL SELECT 2'
+check "an export is interrupted" exits 124 timeout 3 "$sluice" sql --to "$work/exports/new.csv" \
+    'SELECT count(*) FROM range(10000000000000) t(n) WHERE n % 7 = 9'
+check "no other file remains" [ "$(find "$work/exports" -type f | wc -l)" = 2 ]
 printf "SELECT 'ü' AS a;\n" | iconv -f UTF-8 -t UTF-16 >"$work/wide.sql"
 check "a file in UTF-16" asks 'a ü' --file "$work/wide.sql"
 printf 'SELECT 1;\0SELECT 2;' >"$work/zero.sql"

@@ -1,6 +1,7 @@
 /* sql_command.c: sluice-query sql [OPTION]... [STATEMENT]...
  *
  * `sluice sql` executes this command, and its help describes the options. */
+#include <errno.h>
 #include <getopt.h>
 #include <poll.h>
 #include <stdio.h>
@@ -9,6 +10,7 @@
 #include <unistd.h>
 
 #include "client/query/commands/command.h"
+#include "client/query/shell/export_file.h"
 #include "client/query/shell/shell.h"
 #include "proto/base.h"
 #include "proto/util/err.h"
@@ -112,6 +114,36 @@ static unsigned long default_memory_mib(void)
     return max_u64(MEMORY_MIB_MIN, min_u64(env_uv_memory() / 4 >> 20, MEMORY_MIB_DEFAULT_MAX));
 }
 
+static int run_input(struct shell *s, const struct sql_options *o, int n, char **args)
+{
+    int status = n > 0 || o->file != NULL ? run_statements(s, o, n, args) : shell_interactive(s);
+    return status == 0 ? flush_output(s->out, o->output) : status;
+}
+
+static int run_export(struct shell *s, const struct sql_options *o, int n, char **args)
+{
+    const char *dot = strrchr(o->output, '.');
+    bool is_parquet = dot != NULL && strcmp(dot, ".parquet") == 0;
+    bool is_typed = n == 0 && o->file == NULL && isatty(STDIN_FILENO) == 1;
+    struct export_file file;
+    char err[ERR_MAX];
+    int status = 2;
+    if (export_file_open(&file, o->output, o->follow || is_typed)) {
+        s->parquet = is_parquet ? export_file_take_path(&file) : NULL;
+        s->parquet_is_temporary = file.temporary != NULL;
+        s->out = is_parquet ? stdout : file.out;
+        status = run_input(s, o, n, args);
+        bool is_complete = status == 0 && (!is_parquet || s->has_parquet_result);
+        if (export_file_close(&file, is_complete) || status != 0) {
+            return status;
+        }
+        status = 1;
+    }
+    err_set(err, "cannot write %s: %s", o->output, strerror(errno));
+    print_error("%s", err);
+    return status;
+}
+
 int command_sql(int n, char **args)
 {
     struct sql_options o = {0};
@@ -142,21 +174,8 @@ int command_sql(int n, char **args)
     }
     s.session.format = format;
     s.follow = o.follow;
-    s.parquet = o.output != NULL && strlen(o.output) > 8 &&
-                        strcmp(o.output + strlen(o.output) - 8, ".parquet") == 0
-                    ? o.output
-                    : NULL;
-    if (o.output != NULL && s.parquet == NULL) {
-        s.out = fopen(o.output, "we");
-    }
-    s.session.cut = s.out == stdout && isatty(STDOUT_FILENO) == 1;
-    if (s.out == NULL) {
-        status = print_error("cannot write %s", o.output);
-    } else if (optind < n || o.file != NULL) {
-        status = run_statements(&s, &o, n - optind, args + optind);
-    } else {
-        status = shell_interactive(&s);
-    }
+    s.session.cut = o.output == NULL && isatty(STDOUT_FILENO) == 1;
+    status = (o.output != NULL ? run_export : run_input)(&s, &o, n - optind, args + optind);
     session_close(&s.session);
-    return status == 0 ? flush_output(s.out, o.output) : status;
+    return status;
 }

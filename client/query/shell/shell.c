@@ -69,14 +69,20 @@ static bool to_parquet(struct shell *s, const char *statement, char err[ERR_MAX]
         "TRY_CAST(TRY_CAST(COLUMNS(*)::VARCHAR AS DOUBLE) AS HUGEINT)::VARCHAR THEN error('Parquet "
         "would round the HUGEINT ' || COLUMNS(*)::VARCHAR || ': cast its column to DECIMAL(38,0)') "
         "ELSE true END";
+    if (s->has_parquet_result) {
+        return err_fail(err, "a Parquet file holds the result of one SELECT. Combine the results "
+                             "with UNION ALL, or export each to a file of its own");
+    }
     if (!session_prepare(&s->session, statement, err)) {
         return false;
     }
-    struct sql *sql = sql_statement("COPY (SELECT * FROM (%s\n) WHERE %s) TO %L (FORMAT parquet)",
+    struct sql *sql = sql_statement("COPY (SELECT * FROM (%s\n) WHERE %s) TO %L (FORMAT parquet",
                                     s->session.prepared, is_exact, s->parquet);
+    fputs(s->parquet_is_temporary ? ", USE_TMP_FILE false)" : ")", sql->out);
     fclose(sql->out);
     bool ok = session_run_prepared(&s->session, sql->text, s->out, err);
     free(sql->text);
+    s->has_parquet_result = ok;
     return ok;
 }
 

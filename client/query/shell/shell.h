@@ -10,6 +10,8 @@ struct shell {
     FILE *out;
     /* Parquet file for the result of a single SELECT; NULL to print to `out` */
     const char *parquet;
+    bool parquet_is_temporary; /* DuckDB needs no temporary file of its own */
+    bool has_parquet_result;
     bool follow, timing, quit;
 };
 
