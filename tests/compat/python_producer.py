@@ -287,6 +287,33 @@ def unreported_failures_are_raised_once(stream):
     producer.close()
 
 
+@scenario(stderr="failed to store")
+def failures_in_unread_tasks_are_raised(stream):
+    async def put_in_coroutine():
+        await producer.put("missing", "k", b"")
+
+    async def put_all_async():
+        puts = [producer.put_async("missing", "k", b"") for _ in range(3)]
+        tasks = [asyncio.create_task(put) for put in [*puts, put_in_coroutine()]]
+        await asyncio.wait(tasks)
+        assert tasks[0].exception()
+        assert "failed to store 3 records" in str(raises(sluice.Error, producer.flush))
+        await asyncio.gather(producer.put_async("missing", "k", b""), return_exceptions=True)
+
+    with sluice.Producer() as producer:
+        asyncio.run(put_all_async())
+
+
+@scenario(status=1, stderr="unhandled failed puts: 1")
+def task_puts_after_close(stream):
+    async def leave_too_early():
+        with sluice.Producer() as producer:
+            task = asyncio.create_task(producer.put_async(stream, "k", b""))
+        await asyncio.wait([task])
+
+    asyncio.run(leave_too_early())
+
+
 @scenario(stored=numbers(100))
 def on_error_gets_the_records(stream):
     def retry(put):

@@ -55,6 +55,7 @@ def _finish_all() -> None:
         for producer in list(producers):
             producer.finish_at_exit()
         failures.report()
+        _unreported.collect_tasks()
         if (count := _unreported.count_all()) > 0 and not is_repeated:
             log.error("exiting with an error because of unhandled failed puts: %d", count)
 

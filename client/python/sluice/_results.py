@@ -55,7 +55,22 @@ class PutFuture(_native.PutState, concurrent.futures.Future[PutResult]):
 
     def __await__(self) -> Generator[Any, None, PutResult]:
         self._check_process()
-        return asyncio.wrap_future(self).__await__()
+        return self._await_outcome()
+
+    def _await_outcome(self) -> Generator[Any, None, PutResult]:
+        if not self.done():
+            # wrap_future(self) would read a failure before the task resumes, which it may never do.
+            finished: concurrent.futures.Future[None] = concurrent.futures.Future()
+            finished.set_running_or_notify_cancel()
+            self.add_done_callback(lambda _: finished.set_result(None))
+            yield from asyncio.wrap_future(finished).__await__()
+        failures = self._unreported
+        try:
+            return self.result()
+        except Error as error:
+            if failures is not None:
+                failures.owner.watch_task(self._stream, error)
+            raise
 
     def result(self, timeout: float | None = None) -> PutResult:
         if self._acknowledged:

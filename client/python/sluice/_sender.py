@@ -67,7 +67,7 @@ class Sender:
         self.closing = False
         self.inherited = False
         self.failed = 0
-        self._unreported = UnreportedFailures()
+        self.unreported = UnreportedFailures()
         self._native, wake_fd = _native.producer_open(
             options.endpoints,
             options.profile,
@@ -190,7 +190,7 @@ class Sender:
     def raise_unreported(self) -> None:
         """Raises the unreported failures, unless the package itself would catch the exception."""
         if not (self.inherited or self.on_result_thread() or failures.in_logging_handler()):
-            self._unreported.raise_if_any()
+            self.unreported.raise_if_any()
 
     def _wait_for_outcomes(self, deadline: float) -> bool:
         """Flushes without the result thread, so no futures are completed."""
@@ -284,7 +284,7 @@ class Sender:
                 message = detail.decode(errors="replace") if detail else text
                 error = Error(code, name, message, unknown)
                 if not self._report_failure(future._stream, record, error):
-                    future._unreported = self._unreported.add(future._thread, future._stream, error)
+                    future._unreported = self.unreported.add(future._thread, future._stream, error)
                 future.set_exception(error)
         finally:
             self._pending.discard(future)

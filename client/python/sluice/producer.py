@@ -142,9 +142,13 @@ class Producer:
         Records are ordered by when their coroutines start. Cancellation withdraws a record only if
         it still waits for buffer space.
         """
-        sender = self._own_sender()
         extras = collect(headers, timestamp_ms, null_value)
-        future, ticket = sender.submit(stream, key, data, explicit_hash_key, extras)
+        try:
+            sender = self._own_sender()
+            future, ticket = sender.submit(stream, key, data, explicit_hash_key, extras)
+        except Error as error:
+            self._sender.unreported.watch_task(stream, error)
+            raise
         try:
             return await future
         except asyncio.CancelledError:
