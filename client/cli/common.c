@@ -12,6 +12,7 @@
 #include "client/cli/request_busy.h"
 #include "client/cli/selection.h"
 #include "client/common/moment.h"
+#include "client/common/rows/row_time.h"
 #include "client/lib/limit_warning.h"
 #include "client/lib/timeouts.h"
 #include "client/lib/zone_warning.h"
@@ -478,6 +479,10 @@ int cli_reshard(struct cli *c, const Sluice__StreamReshard *m, bool no_wait, Slu
 
 bool cli_parse_time(struct cli *c, const char *text, uint64_t *ms)
 {
+    if (row_time_is_compact(text, strlen(text))) {
+        cli_error("'%s' looks like a date; write it like 2026-01-31T10:15", text);
+        return false;
+    }
     if (cli_resembles_offset(text)) {
         fprintf(stderr, "sluice: warning: '%s' is read as a Unix time, not an offset\n", text);
     }

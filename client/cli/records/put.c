@@ -12,6 +12,7 @@
 #include <unistd.h>
 
 #include "client/cli/lookup.h"
+#include "client/cli/records/compressed_input.h"
 #include "client/cli/records/json_input.h"
 #include "client/cli/records/kafka_offsets.h"
 #include "client/cli/records/record_input.h"
@@ -341,10 +342,11 @@ static void check_first_block(struct putting *p, const char *data, size_t n)
 {
     enum encoding_kind kind = input_encoding(&p->input);
     p->has_begun = true;
-    if (!p->json && !p->deletes && !p->input.raw && !json_input_begin(&p->json_input, data, n)) {
-        fail_line(p, 1, SLUICE_E_INVALID, SLUICE_REJECTED, JSON_INPUT_REFUSAL);
-    }
-    if (kind == ENCODING_UTF8) {
+    const char *refusal = p->input.raw ? NULL : compressed_input_get_refusal(data, n);
+    bool is_data = !p->json && !p->deletes && !p->input.raw;
+    if (refusal != NULL || (is_data && !json_input_begin(&p->json_input, data, n))) {
+        fail_line(p, 1, SLUICE_E_INVALID, SLUICE_REJECTED, refusal ? refusal : JSON_INPUT_REFUSAL);
+    } else if (kind == ENCODING_UTF8) {
         note(p, "removed the byte order mark at the start of the input (use --raw to keep it)");
     } else if (kind != ENCODING_BYTES) {
         note(p, "converting the input from %s to UTF-8 (use --raw to keep the original bytes)",

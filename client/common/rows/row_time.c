@@ -93,16 +93,21 @@ static bool parse_compact(const char *p, size_t n, struct calendar_instant *out)
     return iso.dropped == 0 && parse_text(text, iso.len, out) == NULL;
 }
 
-bool row_time_has_two_meanings(const char *text, size_t len)
+bool row_time_is_compact(const char *text, size_t len)
 {
     struct calendar_instant ignored;
+    return parse_compact(text, len, &ignored);
+}
+
+bool row_time_has_two_meanings(const char *text, size_t len)
+{
     struct number x;
     const struct json_node v = {.type = JSON_IS_TEXT, .text = text, .len = (uint32_t)len};
     if (len > TEXT_MAX || !json_node_number(&v, &x)) {
         return false;
     }
     int digits = x.n_digits + x.exponent;
-    return digits > 8 && has_epoch_unit(digits) && parse_compact(x.text, x.n, &ignored);
+    return digits > 8 && has_epoch_unit(digits) && row_time_is_compact(x.text, x.n);
 }
 
 const char *row_time_parse(const struct json_node *v, struct calendar_instant *out,

@@ -27,6 +27,8 @@
     "the digits could be a date without separators or a Unix timestamp; put a T after the day, " \
     "as in 20260131T1015, or remove a Unix timestamp's quotes"
 
+/* Returns true if the text is a date or a time without separators, such as 202601311015. */
+bool row_time_is_compact(const char *text, size_t len);
 /* Returns true if the contents of a string are both a Unix timestamp and a time without
  * separators. */
 bool row_time_has_two_meanings(const char *text, size_t len);
