@@ -3,7 +3,6 @@
 #include <stdlib.h>
 
 #include "client/lib/client_impl.h"
-#include "client/lib/held_shards.h"
 #include "storage/env_tls.h"
 #include "storage/env_uv.h"
 #include "storage/os/env_uv_threads.h"
@@ -477,13 +476,7 @@ int sluice_get_stream(struct sluice *s, const char *stream, const struct sluice_
     }
     struct each_of e = {.each = each, .user = user};
     char warning[sizeof s->message] = "";
-    if (code == 0 && held_shards_find(s->client, s->env, (Sluice__StreamReply *)answer)) {
-        snprintf(warning, sizeof warning, HELD_SHARD_WARNING);
-    }
     for (size_t i = 0; i < n && code == 0 && !e.stopped; i++) {
-        if (info->shards[i]->unstable == HELD_BY_ANCESTOR) {
-            continue;
-        }
         code = sluice_get(s, stream, info->shards[i]->shard, from, each_record, &e);
         if (s->message[0] != '\0') {
             memcpy(warning, s->message, sizeof warning);

@@ -82,16 +82,20 @@ static bool holds_children(const Sluice__StreamInfo *s, uint32_t shard)
     return at < s->n_shards && s->shards[at]->shard == shard && s->shards[at]->unstable > 0;
 }
 
-bool held_shards_find(struct sluice_client *c, struct env *env, Sluice__StreamReply *description)
+void held_shards_find(struct sluice_client *c, struct env *env, Sluice__StreamReply *description)
 {
     const Sluice__StreamInfo *s = description->stream;
     if (s == NULL || s->n_shards == 0) {
-        return false;
+        return;
     }
     qsort((void *)s->shards, s->n_shards, sizeof(Sluice__ShardInfo *), compare_shard_numbers);
     if (description->feature_level >= TRANSACTIONS_FEATURE_LEVEL) {
         probe_closed_shards(&(struct held_search){.client = c, .env = env, .stream = s->name}, s);
     }
+}
+
+bool held_shards_omit_descendants(const Sluice__StreamInfo *s)
+{
     bool any = false;
     for (size_t i = 0; i < s->n_shards; i++) { /* a child's number is above its parents' */
         for (size_t k = 0; k < s->shards[i]->n_parents; k++) {

@@ -12,9 +12,9 @@
 
 #include "client/lib/client_impl.h"
 #include "client/lib/compacted.h"
+#include "client/lib/undecided.h"
 #include "client/lib/unpack.h"
 #include "client/lib/zone.h"
-#include "proto/util/lower_bound.h"
 
 enum {
     ASKS = 3,
@@ -57,6 +57,7 @@ struct sluice_reader {
     uint64_t created_s;      /* of the shard; 0: no reply has had it yet */
     unsigned rewinds;        /* of the stream, when the shard was found in its map */
     uint64_t until;          /* no_follow: where to end */
+    struct undecided_wait undecided;
     uint64_t good_ns;        /* last success, by client_now_ns() */
     bool waiting; /* the timer runs: nothing is asked before */
     bool paused, caught_up, delivering, closing, closed_shard, starting, answered;
@@ -208,6 +209,7 @@ static void pack(struct ask *q)
         m.shard = r->shard;
         /* LATEST is a fresh read: it comes after everything acknowledged before it was asked. */
         m.kind = r->state == READER_END ? SLUICE__POSITION__KIND__LATEST : (Sluice__Position__Kind)r->position.kind;
+        m.with_transactions = r->state == READER_END;
         if (r->state == READER_POSITION) {
             m.time_ms = r->position.time_ms;
             m.accepts = BATCH_ACCEPTS_SPARSE;
@@ -292,17 +294,6 @@ static void reader_fetch_more(struct sluice_reader *r)
 
 /* ---- delivering ------------------------------------------------------------------------------------------------------------ */
 
-/* Removes the first run of consecutive offsets from `rest`, and returns it. */
-static struct sluice_records take_run(struct sluice_records *rest)
-{
-    struct sluice_records run = *rest;
-    run.n = LOWER_BOUND(i, rest->n, rest->v[i].offset - rest->v[0].offset == i);
-    rest->n -= run.n;
-    rest->v += run.n;
-    rest->extras = rest->extras != NULL ? rest->extras + run.n : NULL;
-    return run;
-}
-
 /* Delivers the next consecutive records of a batch. Returns false if the reader has ended. */
 static bool deliver_batch(struct sluice_reader *r, struct chunk *k)
 {
@@ -320,7 +311,7 @@ static bool deliver_batch(struct sluice_reader *r, struct chunk *k)
         }
     }
     if (r->rest.n > 0) {
-        const struct sluice_records run = take_run(&r->rest);
+        const struct sluice_records run = unpack_take_run(&r->rest);
         r->next_offset = run.v[0].offset + run.n;
         r->caught_up = false;
         r->options.records(r, &run, r->options.user);
@@ -364,7 +355,8 @@ static void deliver(struct sluice_reader *r)
     }
     bool all = STAILQ_EMPTY(&r->chunks) && r->next_offset == r->fetch_offset;
     if ((r->options.no_follow && r->next_offset >= r->until) || (all && r->closed_shard)) {
-        reader_end(r, 0, r->warning != NULL ? r->warning : "");
+        const char *err = r->undecided.err, *warning = r->warning != NULL ? r->warning : "";
+        reader_end(r, err[0] != '\0' ? SLUICE_E_REFUSED : 0, err[0] != '\0' ? err : warning);
         return;
     }
     reader_fetch_more(r);
@@ -511,11 +503,15 @@ static void take_position(struct sluice_reader *r, const struct answer *a)
     if (r->state == READER_POSITION) {
         r->warning = compacted_get_warning(r->stream, r->position.kind, m);
     }
+    /* A failure is reported at the end, because the caller may stop before the hidden records. */
+    bool waits = undecided_wait_continues(&r->undecided, m, client_now_ns(r->client));
     sluice__position_reply__free_unpacked(m, NULL);
     r->failures = 0;
     r->good_ns = client_now_ns(r->client);
     target_learn(&r->target, r->stream, r->shard, r->node, NULL);
-    if (r->state == READER_END) {
+    if (waits) {
+        reader_pause_ms(r, UNDECIDED_POLL_MS);
+    } else if (r->state == READER_END) {
         r->until = offset;
         r->state = READER_POSITION;
     } else {
@@ -659,6 +655,7 @@ int sluice_reader_open(struct sluice_client *c, const char *stream, uint32_t sha
     }
     struct sluice_reader *r = xcalloc(1, sizeof *r);
     *r = (struct sluice_reader){.client = c, .options = *o, .shard = shard, .position = *position, .starting = true};
+    r->undecided = undecided_wait_make(UINT64_MAX, "");
     r->ask = r->asks;
     for (unsigned i = 0; i < ASKS; i++) {
         r->asks[i].reader = r;
@@ -678,6 +675,12 @@ int sluice_reader_open(struct sluice_client *c, const char *stream, uint32_t sha
     return 0;
 }
 
+void reader_set_required(struct sluice_reader *r, uint64_t until_ms, const char *advice)
+{
+    r->undecided.until_ms = until_ms;
+    r->undecided.advice = advice;
+}
+
 void sluice_reader_pause(struct sluice_reader *r, bool paused)
 {
     if (r->paused && !paused && r->state != READER_ENDED) {
@@ -690,10 +693,4 @@ void sluice_reader_pause(struct sluice_reader *r, bool paused)
 uint64_t sluice_reader_next_offset(const struct sluice_reader *r)
 {
     return r->next_offset;
-}
-
-void sluice_record_sequence(const struct sluice_records *b, size_t i, char text[SEQNO_TEXT_MAX])
-{
-    const struct seqno s = {.shard_created_s = b->shard_created_s, .shard = b->shard, .offset = b->v[i].offset, .time_s = b->time_ms / 1000};
-    seqno_format(&s, text);
 }

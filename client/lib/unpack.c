@@ -4,6 +4,7 @@
 #include <stdlib.h>
 
 #include "proto/base.h"
+#include "proto/util/lower_bound.h"
 
 void unpacker_free(struct unpacker *u)
 {
@@ -80,4 +81,20 @@ int unpack_batch(struct unpacker *u, const uint8_t *data, uint64_t from, uint64_
     out->n = n;
     out->v = u->v;
     return 0;
+}
+
+struct sluice_records unpack_take_run(struct sluice_records *rest)
+{
+    struct sluice_records run = *rest;
+    run.n = LOWER_BOUND(i, rest->n, rest->v[i].offset - rest->v[0].offset == i);
+    rest->n -= run.n;
+    rest->v += run.n;
+    rest->extras = rest->extras != NULL ? rest->extras + run.n : NULL;
+    return run;
+}
+
+void sluice_record_sequence(const struct sluice_records *b, size_t i, char text[SEQNO_TEXT_MAX])
+{
+    const struct seqno s = {.shard_created_s = b->shard_created_s, .shard = b->shard, .offset = b->v[i].offset, .time_s = b->time_ms / 1000};
+    seqno_format(&s, text);
 }

@@ -22,6 +22,8 @@ void unpacker_free(struct unpacker *u);
  * The records of a sparse batch need not be consecutive, and there may be none.
  * 0, or SLUICE_E_MEMORY or SLUICE_E_CORRUPT and *why. */
 int unpack_batch(struct unpacker *u, const uint8_t *data, uint64_t from, uint64_t until, struct sluice_records *out, uint32_t *len, const char **why);
+/* Removes the first run of consecutive offsets from `rest`, and returns it. */
+struct sluice_records unpack_take_run(struct sluice_records *rest);
 /* Returns the extras of all records of a batch, which point into it. The caller frees the array.
  * Returns NULL if they are malformed. */
 struct batch_extras *unpack_extras(const struct batch_header *h, const uint8_t *batch);

@@ -166,6 +166,7 @@ void record_scan_free(void *scan)
             sluice_fetch_cancel(l->shards[i].fetch);
         }
     }
+    env_timer_close(&l->poll);
     scan_filter_close(l);
     records_decoding_close(l->decoding);
     json_decref(l->records);
@@ -306,6 +307,16 @@ void scan_finish_fetch(struct shard_scan *s, const struct sluice_fetched *f)
 
 /* ---- start offsets ---- */
 
+static void check_transactions(struct shard_scan *s, const Sluice__PositionReply *m)
+{
+    struct record_scan *l = s->scan;
+    l->awaits_transaction |=
+        undecided_wait_continues(&s->undecided, m, env_now_ns(l->call->console->lane->env));
+    if (s->undecided.err[0] != '\0') {
+        scan_fail(s, SLUICE_E_REFUSED, s->undecided.err);
+    }
+}
+
 static void on_position(const struct sluice_result *r, void *user)
 {
     struct shard_scan *s = user;
@@ -318,14 +329,17 @@ static void on_position(const struct sluice_result *r, void *user)
         s->offset = l->backward ? m->end_offset - min_u64(l->per_shard, m->end_offset) : m->offset;
         s->end = m->end_offset;
         s->unstable = m->unstable;
-        if (l->searches) {
-            search_begin(s);
-        }
+        check_transactions(s, m);
     }
     if (l->n_pending == 0 && l->call->http != NULL) {
         if (l->code != 0) {
             respond(l);
+        } else if (l->awaits_transaction) {
+            env_timer_start_ms(&l->poll, UNDECIDED_POLL_MS);
         } else {
+            for (unsigned i = 0; l->searches && i < l->n; i++) {
+                search_begin(&l->shards[i]);
+            }
             fetch_all(l, 0);
         }
     }
@@ -367,6 +381,8 @@ static void resolve_start_offsets(struct record_scan *l)
         return;
     }
     m.accepts = BATCH_ACCEPTS_SPARSE;
+    m.with_transactions = l->searches;
+    l->awaits_transaction = false;
     console_hold(k);
     for (unsigned i = 0; i < l->n; i++) {
         struct shard_scan *s = &l->shards[i];
@@ -386,6 +402,14 @@ static void resolve_start_offsets(struct record_scan *l)
         respond(l);
     }
     console_release(k);
+}
+
+static void on_poll(struct env_timer *t)
+{
+    struct record_scan *l = container_of(t, struct record_scan, poll);
+    if (l->call->http != NULL) {
+        resolve_start_offsets(l);
+    }
 }
 
 /* ---- validating given offsets ---- */
@@ -437,8 +461,13 @@ static bool add_shard(struct record_scan *l, uint32_t shard, uint64_t offset, ui
     if (l->n == SCAN_SHARDS_MAX) {
         return false;
     }
-    l->shards[l->n++] = (struct shard_scan){
-        .scan = l, .shard = shard, .offset = offset, .until = until, .compacted_first = UINT64_MAX};
+    const char *advice = l->key_search == NULL ? ", or set \"partial\" to read in pages" : "";
+    l->shards[l->n++] = (struct shard_scan){.scan = l,
+                                            .shard = shard,
+                                            .offset = offset,
+                                            .until = until,
+                                            .compacted_first = UINT64_MAX,
+                                            .undecided = undecided_wait_make(until, advice)};
     return true;
 }
 
@@ -573,6 +602,7 @@ static struct record_scan *open_scan(struct console_call *k, const struct map_st
                               .records = json_array()};
     l->decoding = records_decoding_open(k, s, l->whole ? UINT32_MAX : DATA_SHOWN_MAX);
     l->deadline_ns = env_now_ns(k->console->lane->env) + (uint64_t)TIMEOUT_MS * 1000000;
+    env_timer_init(k->console->lane->env, &l->poll, on_poll);
     scan_filter_open(l);
     return l;
 }

@@ -5,6 +5,7 @@
 #define SLUICE_CONSOLE_RECORDS_SCAN_H
 
 #include "client/common/record_key.h"
+#include "client/lib/undecided.h"
 #include "proto/util/err.h"
 #include "server/console/console_impl.h"
 #include "server/console/records_decode.h"
@@ -34,6 +35,7 @@ struct shard_scan {
     uint64_t from_ms, to_ms;
     uint64_t n_scanned, n_added; /* records of the current window; matches of the current fetch */
     bool begun, closed;
+    struct undecided_wait undecided; /* of a search */
     struct sluice_fetch *fetch;
     struct sluice_fetched fetched; /* with its own data; valid while `waits` */
     bool waits;                    /* for a worker to decode `fetched` */
@@ -69,6 +71,8 @@ struct record_scan {
     } filter;
     bool searches, backward; /* reads until it has `limit` matches; from the newest record */
     uint64_t deadline_ns;
+    bool awaits_transaction; /* the start offsets are requested again when `poll` fires */
+    struct env_timer poll;
     unsigned n_pending, n;
     int code;
     char err[ERR_MAX];

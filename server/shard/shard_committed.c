@@ -43,6 +43,7 @@ void shard_list_transactions(const struct shard *s, Sluice__PositionReply *reply
     reply->n_transactions = t->n_open;
     reply->transactions = xcalloc(t->n_open, sizeof(void *) + sizeof(Sluice__OpenTransaction));
     Sluice__OpenTransaction *m = (Sluice__OpenTransaction *)(reply->transactions + t->n_open);
+    uint64_t stable = shard_stable_offset(s), undecided = 0;
     for (size_t i = 0; i < t->n_open; i++, m++) {
         const struct open_transaction *o = &t->open[i];
         sluice__open_transaction__init(m);
@@ -53,7 +54,10 @@ void shard_list_transactions(const struct shard *s, Sluice__PositionReply *reply
         m->began_ms = o->began_ms;
         m->first_offset = o->records > 0 ? (int64_t)o->from : -1;
         reply->transactions[i] = m;
+        uint64_t trimmed = stable - min_u64(o->from, stable); /* at most */
+        undecided += o->records - min_u64(trimmed, o->records);
     }
+    reply->aborted = shard_shows_closed(s) ? 0 : undecided;
 }
 
 /* ---- aborted batches ---- */

@@ -32,7 +32,7 @@ uint64_t shard_stable_time_ms(const struct shard *s);
 /* Limits a time that readers take as complete to the end of a closed shard. Its log's time goes on,
  * but its children have the later records. Returns 0 while the map lacks that end. */
 uint64_t shard_limit_to_end_ms(const struct shard *s, uint64_t time_ms);
-/* Fills reply->transactions. The caller frees that array before the shard's state changes. */
+/* Fills `aborted` and `transactions`. The caller frees that array before the shard changes. */
 void shard_list_transactions(const struct shard *s, Sluice__PositionReply *reply);
 
 /* Returns how far to read for a committed reader of [offset, limit). That is further if some of

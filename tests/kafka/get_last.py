@@ -4,6 +4,7 @@ import json
 import os
 import subprocess
 import sys
+import time
 from contextlib import contextmanager
 
 from checks import check, equal, finish, wait_for
@@ -47,8 +48,8 @@ def follow(*arguments):
             process.terminate()
 
 
-def compare_followers(what, stream, n, act, added):
-    expected = sluice("get", stream)[-n:]
+def compare_followers(what, stream, n, act, added, until=()):
+    expected = sluice("get", stream, *until)[-n:]
     sluice("consumer", "register", stream, "c")
     with (
         follow("get", stream, "--follow", "--last", str(n)) as get,
@@ -58,7 +59,7 @@ def compare_followers(what, stream, n, act, added):
         pushed = tail(n)  # each shard's node pushes its records, so shards interleave freely
         equal(f"{what}: tail starts there", sorted(pushed), sorted(expected))
         for shard in json.loads(sluice("-o", "json", "shard", "list", stream)[0]):
-            own = set(sluice("get", stream, "--shard", str(shard["shard"])))
+            own = set(sluice("get", stream, "--shard", str(shard["shard"]), *until))
             actual, wanted = ([r for r in lines if r in own] for lines in (pushed, expected))
             equal(f"{what}: in the order of shard {shard['shard']}", actual, wanted)
         act()
@@ -121,12 +122,14 @@ def test_transactions():
         begin(["aborted"] * 500)
         producer.abort_transaction()
     wait_for("the last commit", 20, lambda: len(sluice("get", "t")) == 15)
+    until = "--until", str(time.time())
+    time.sleep(0.01)  # times are rounded to milliseconds
     begin(["open"], 1)
     compare("transactions", "t", 15)
     sluice("shard", "split", "t", "0", "--no-wait")
-    wait_for("the split", 20, lambda: "omitted" in run("get", "t").stderr)
-    compare("an open transaction in a closed shard", "t", 15)
-    compare_followers("transactions", "t", 7, producer.commit_transaction, ["open"])
+    wait_for("the split", 30, lambda: "transaction 't'" in run("get", "t", "--last", "1").stderr)
+    compare("an open transaction in a closed shard", "t", 15, *until)
+    compare_followers("transactions", "t", 7, producer.commit_transaction, ["open"], until)
 
 
 def test_compaction():

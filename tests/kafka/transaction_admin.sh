@@ -36,7 +36,9 @@ check "which is explained" says 'transactional id does not exist'
 
 must "a transaction with offsets" abandon "$odd" orders g
 must "a later record" "$sluice" put orders <<<later
-check "is delayed" [ -z "$("$sluice" get orders)" ]
+check "fails a read" exits 1 "$sluice" get orders
+check "is delayed" [ ! -s "$work/out" ]
+check "by the transaction" says 'the open Kafka transaction .* hides the records'
 check "the list" json_is 0 "map([.id, .state, .user]) == [[\$odd, \"Ongoing\", \"admin\"]]" \
     transaction list
 check "the participants" json_is 0 \

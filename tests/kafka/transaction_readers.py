@@ -6,7 +6,9 @@ import os
 import pathlib
 import re
 import subprocess
+import threading
 import time
+from concurrent.futures import ThreadPoolExecutor
 from datetime import datetime
 
 import mock_http
@@ -104,16 +106,55 @@ def bounded_reads():
         sluice(f"shard split held {shard}")
         send(plain, "held", n)
     select = "sql --format json", "SELECT n FROM held ORDER BY n"
-    readers = [("get held",), ("get held --partition 0",), select]
+    remote = "sql --remote --format json", select[1]
+    readers = [("get held",), ("get held --partition 0",), select, remote]
     for reader in readers:
-        equal(f"{reader[0]} stops at the transaction", numbers(*reader), [1])
-        check(f"{reader[0]} warns", "transaction is open" in sluice(*reader).stderr)
+        done = sluice(*reader, status=1)
+        check(f"{reader[0]} names the transaction", "transaction 'held'" in done.stderr, done)
+        check(f"{reader[0]} prints no later record", not re.search("[234]", done.stdout), done)
+    began = re.search(r"since (\S+Z)", done.stderr)[1]
+    earlier = f"approximate_arrival_time < TIMESTAMPTZ '{began}' - INTERVAL 61 SECOND"
+    equal("a SELECT can end earlier", numbers(select[0], f"FROM held WHERE {earlier}"), [])
+    equal("--follow reads up to it", numbers("get held --follow --limit 1"), [1])
+    command = [SLUICE, "sql", "--format", "json", "--follow", "SELECT n FROM held"]
+    with subprocess.Popen(command, stdout=subprocess.PIPE) as follower:
+        equal("also in SQL", json.loads(follower.stdout.readline()), {"n": 1})
+        follower.terminate()
     equal("a child can be read by its number", numbers("get held --shard 1"), [3])
-    equal("a hidden offset exists", numbers("get held --partition 0 --offset 1"), [])
+    hidden = f"get held --partition 0 --offset 1 --until {began}"
+    equal("a hidden offset exists", numbers(hidden), [])
     equal("hidden records are counted", describe("stream describe held")["records"], 4)
     producer.commit_transaction(TIMEOUT_S)
     for reader in readers:
         equal(f"{reader[0]} continues after the commit", numbers(*reader), [1, 2, 3, 4])
+
+
+def short_transactions():
+    """Two producers keep the shard in overlapping transactions, so it is never stable."""
+    create("busy")
+    stop = threading.Event()
+
+    def transact():
+        current, following = begin("busy-a"), begin("busy-b")
+        send(current, "busy", 0)
+        while not stop.wait(0.1):
+            send(following, "busy", 0)
+            current.commit_transaction(TIMEOUT_S)
+            current.begin_transaction()
+            current, following = following, current
+        current.commit_transaction(TIMEOUT_S)
+
+    with ThreadPoolExecutor(1) as pool:
+        running = pool.submit(transact)
+        try:
+            wait_for("a commit", WAIT_S, lambda: numbers("get busy"))
+            readers = [("get busy",), ("sql --format json", "SELECT n FROM busy")]
+            for n, reader in enumerate(readers * 3, 1):
+                send(plain, "busy", n)
+                check(f"{reader[0]} has the acknowledged record", n in numbers(*reader))
+        finally:
+            stop.set()
+    running.result()
 
 
 @contextlib.contextmanager
@@ -354,6 +395,7 @@ def rebuild():
 run(
     "readers",
     bounded_reads,
+    short_transactions,
     latest,
     previous_keys,
     trims,

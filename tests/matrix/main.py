@@ -9,6 +9,7 @@ from concurrent.futures import ThreadPoolExecutor
 from fnmatch import fnmatch
 
 import readers
+import sluice
 import source
 import states
 import table
@@ -42,10 +43,30 @@ def attempt(what, action, *arguments):
     return True
 
 
+def hides_records(stream):
+    """Returns whether an open transaction precedes another writer's records or a shard's end."""
+    model = stream.model
+    return model.held and (
+        model.hidden > len(stream.transaction[1]) or not model.held <= set(stream.layout.open)
+    )
+
+
+def get_error(function, reading):
+    try:
+        function(reading)
+    except (AssertionError, sluice.Error) as e:
+        return str(e)
+    return "it has succeeded"
+
+
 def read(stream, name):
     reader = table.READERS[name]
     reading = readers.Reading(stream, name, reader)
-    stream.model.compare(name, reader, readers.FUNCTIONS[name](reading))
+    if reader.bounded and hides_records(stream):
+        error = get_error(readers.FUNCTIONS[name], reading)
+        check(f"{reading.what} fails", "the open Kafka transaction" in error, error)
+    else:
+        stream.model.compare(name, reader, readers.FUNCTIONS[name](reading))
     equal(f"{reading.what} has a lag, as in the table", reading.has_lag, reader.lag)
 
 

@@ -52,6 +52,7 @@ class Reader(NamedTuple):
     unpacks: bool = False  # gets the records in an aggregate instead of the aggregate
     lag: bool = False
     skips_deletes: bool = False  # gets no record with empty data
+    bounded: bool = False  # ends at the present, and fails if a transaction hides records
 
 
 KINESIS_FIELDS = words("partition_key data shard sequence arrival")
@@ -60,21 +61,21 @@ CLI_FIELDS = NATIVE_FIELDS | words("partition kafka_offset")
 KAFKA_FIELDS = words("key data null headers time partition kafka_offset")
 SQL_FIELDS = words("key text null headers time shard sequence arrival")
 READERS = {
-    "get": Reader(CLI_FIELDS, "lineage", lag=True),
-    "get-deaggregated": Reader(CLI_FIELDS, "lineage", unpacks=True),
-    "get-last": Reader(CLI_FIELDS, "lineage"),
+    "get": Reader(CLI_FIELDS, "lineage", lag=True, bounded=True),
+    "get-deaggregated": Reader(CLI_FIELDS, "lineage", unpacks=True, bounded=True),
+    "get-last": Reader(CLI_FIELDS, "lineage", bounded=True),
     "push": Reader(CLI_FIELDS, "lineage"),
     "consume": Reader(CLI_FIELDS, "lineage", unpacks=True, lag=True),
     "consume-push": Reader(CLI_FIELDS, "lineage", unpacks=True, lag=True),
     "multilang": Reader(KINESIS_FIELDS, "lineage", unpacks=True),
     "transform": Reader(words("key data null headers timestamp"), "key", unpacks=True),
-    "python-client": Reader(NATIVE_FIELDS, "lineage"),
+    "python-client": Reader(NATIVE_FIELDS, "lineage", bounded=True),
     "python-consumer": Reader(NATIVE_FIELDS, "lineage", unpacks=True, lag=True),
     "kinesis": Reader(KINESIS_FIELDS, "shard"),
     "kinesis-push": Reader(KINESIS_FIELDS, "shard"),
     "kafka": Reader(KAFKA_FIELDS, "partition", lag=True),
     "kafka-without-codecs": Reader(KAFKA_FIELDS, "partition"),
-    "sql": Reader(SQL_FIELDS, "shard", unpacks=True),
+    "sql": Reader(SQL_FIELDS, "shard", unpacks=True, bounded=True),
     "query": Reader(SQL_FIELDS, "key", unpacks=True, skips_deletes=True),
     "query-rebuild": Reader(SQL_FIELDS, "shard", unpacks=True, skips_deletes=True),
     "function": Reader(NATIVE_FIELDS, "lineage", lag=True),

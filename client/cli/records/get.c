@@ -1,6 +1,7 @@
 /* sluice get: the records of a stream on the standard output, fetched by a reader per shard. */
 #include "client/cli/records/records.h"
 #include "client/common/moment.h"
+#include "client/lib/undecided.h"
 
 static void records(struct sluice_reader *r, const struct sluice_records *b, void *user)
 {
@@ -21,6 +22,13 @@ static void ended(struct sluice_reader *r, const struct sluice_read_end *end, vo
     records_ended(user, end);
 }
 
+void records_set_required(const struct records *g, struct sluice_reader *r)
+{
+    reader_set_required(r, g->follow ? 0 : g->until_ms,
+                        g->visit == NULL ? ", or use --follow, or --until with an earlier time"
+                                         : "");
+}
+
 static int get_open(struct records_shard *s, const struct sluice_position *from)
 {
     const struct records *g = s->all;
@@ -30,6 +38,9 @@ static int get_open(struct records_shard *s, const struct sluice_position *from)
     struct sluice_reader *r;
     int code = sluice_reader_open(g->cli->client, g->cli->words[0], s->shard, from, &o, &r);
     s->from = code == 0 ? r : NULL;
+    if (code == 0) {
+        records_set_required(g, r);
+    }
     return code;
 }
 

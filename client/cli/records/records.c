@@ -536,9 +536,11 @@ int records_run(struct records *g)
     } else if (compaction_hides_records(reply)) {
         warn_of_omission(g, COMPACTED_HIDDEN_WARNING);
     }
-    if ((!g->follow || g->by_last) && held_shards_find(g->cli->client, g->cli->env, reply) &&
-        g->whole && !g->follow) {
-        warn_of_omission(g, HELD_SHARD_WARNING);
+    if (!g->follow || g->by_last) {
+        held_shards_find(g->cli->client, g->cli->env, reply);
+    }
+    if (g->follow && g->by_last) {
+        held_shards_omit_descendants(reply->stream);
     }
     records_out_open(&g->out, g->out.json);
     g->out.shows_key = cli_flag(g->cli, "show-key");

@@ -98,6 +98,8 @@ struct records {
 
 /* Fetches records with a reader for each shard (get.c). */
 extern const struct records_source records_fetch_source;
+/* Sets which of the records that open transactions hide a new reader must wait for. */
+void records_set_required(const struct records *g, struct sluice_reader *r);
 
 /* The options that both commands have. */
 #define RECORDS_OPTIONS_SHARD \

@@ -168,6 +168,8 @@ static void window_open(struct last_shard *x)
     int code = sluice_reader_open(c->client, c->words[0], x->id, &from, &o, &x->reader);
     if (code != 0) {
         search_fail(x, code, "");
+    } else {
+        records_set_required(x->search->records, x->reader);
     }
     x->search->n_reading += code == 0;
 }

@@ -4,6 +4,7 @@
 #include <inttypes.h>
 #include <stdlib.h>
 
+#include "client/lib/undecided.h"
 #include "proto/batch_extras.h"
 
 enum { READ_TIMEOUT_MS = 60000 };
@@ -111,6 +112,7 @@ static int search_shard(const struct partition_view *v, uint32_t shard, uint64_t
         struct sluice_reader *reader;
         scan.code = sluice_reader_open(c->client, v->stream->name, shard, &from, &o, &reader);
         if (scan.code == 0) {
+            reader_set_required(reader, 0, ""); /* a group's offset is at most the stable one */
             while (!scan.done) {
                 env_uv_run(c->env);
             }

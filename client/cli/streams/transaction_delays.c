@@ -2,6 +2,7 @@
  * coordinator. */
 #include "client/cli/streams/transaction.h"
 #include "client/common/json_values.h"
+#include "client/lib/undecided.h"
 #include "proto/utf8.h"
 
 enum { POSITION_TIMEOUT_MS = 2000, LINES_MAX = 10 };
@@ -15,13 +16,7 @@ struct delay_query {
 
 static json_t *describe_delay(uint32_t shard, const Sluice__PositionReply *p)
 {
-    const Sluice__OpenTransaction *first = NULL;
-    for (size_t i = 0; i < p->n_transactions; i++) {
-        const Sluice__OpenTransaction *t = p->transactions[i];
-        if (t->first_offset >= 0 && (first == NULL || t->first_offset < first->first_offset)) {
-            first = t;
-        }
-    }
+    const Sluice__OpenTransaction *first = undecided_find_oldest(p);
     if (first == NULL) {
         return NULL;
     }

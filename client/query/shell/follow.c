@@ -318,6 +318,9 @@ bool follow_run(struct sql_session *s, const char *statement, FILE *to, bool red
     }
     bool row_by_row = !s->rewrote_calls && is_row_by_row(s, sql);
     free(sql);
-    return row_by_row ? follow_rows(s, statement, to, stop, err)
-                      : follow_results(s, statement, to, redraw, stop, err);
+    s->streams.follows = true;
+    bool ok = row_by_row ? follow_rows(s, statement, to, stop, err)
+                         : follow_results(s, statement, to, redraw, stop, err);
+    s->streams.follows = false;
+    return ok;
 }

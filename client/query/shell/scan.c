@@ -5,6 +5,7 @@
 
 #include "client/common/source_times.h"
 #include "client/lib/aggregate.h"
+#include "client/lib/undecided.h"
 #include "proto/base.h"
 #include "proto/record_extras.h"
 #include "proto/util/array.h"
@@ -132,6 +133,8 @@ int scan_open(struct sluice *s, const struct scan_options *o, struct shard_reade
         free(x);
         return code;
     }
+    reader_set_required(x->reader, o->is_partial ? 0 : x->until_ms + (x->until_ms < UINT64_MAX),
+                        ", or limit approximate_arrival_time to a minute before that");
     sluice_reader_pause(x->reader, true);
     *out = x;
     return 0;

@@ -30,6 +30,7 @@ struct scan_options {
     struct scan_end end;
     /* the shard is open: stop at its current end. A closed one is read to its last record */
     bool open;
+    bool is_partial; /* the scan may omit the records that open transactions hide */
 };
 
 /* Starts a scan, which has exclusive use of `s` until scan_close(). Successive calls may come from

@@ -241,8 +241,8 @@ static int refresh_stream_info(struct streams *s, struct sluice *handle, struct 
     }
     Sluice__StreamInfo *info = ((Sluice__StreamReply *)reply)->stream;
     struct stream_shard *now = xcalloc(info->n_shards + 1, sizeof *now);
-    t->is_held =
-        held_shards_find(sluice_handle(handle), sluice_env(handle), (Sluice__StreamReply *)reply);
+    held_shards_find(sluice_handle(handle), sluice_env(handle), (Sluice__StreamReply *)reply);
+    t->is_held = s->follows && held_shards_omit_descendants(info);
     for (size_t i = 0; i < info->n_shards; i++) {
         const Sluice__ShardInfo *shard = info->shards[i];
         now[i] = (struct stream_shard){.shard = shard->shard,
@@ -311,6 +311,7 @@ static int sample_shards(struct sluice *handle, struct scan_decoder *d, uint64_t
         struct scan_options o = {.stream = t->name,
                                  .shard = t->shards[i].shard,
                                  .open = t->shards[i].open,
+                                 .is_partial = true,
                                  .until_ms = UINT64_MAX,
                                  .from = {.kind = SLUICE_TRIM_HORIZON}};
         struct shard_reader *x;

@@ -77,6 +77,7 @@ struct streams {
     struct sluice_client_options client;
     /* always infer columns from the newest records, even if some are declared */
     bool ignore_declared;
+    bool follows;                /* the statement is repeated, so it awaits no open transaction */
     const char *source_format;   /* words that override the streams' formats; may be NULL */
     atomic_bool lacks_schema;    /* a statement has failed because a schema is unavailable */
     enum sluice_outcome outcome; /* of the last streams_request() */

@@ -2,6 +2,7 @@
 #include <inttypes.h>
 #include <stdio.h>
 
+#include "client/lib/undecided.h"
 #include "tests/sim/disaster/disaster_impl.h"
 
 enum { PUTS_PER_STEP = 2, ITEMS_PER_READ = 1000, ITEM_KEY_BYTES = 4 };
@@ -133,6 +134,7 @@ static void open_reader(struct disaster *d, struct shard_reader *r, unsigned str
                                             .user = r};
     sluice_assert(sluice_reader_open(d->client, d->streams[stream].name, shard, &horizon, &o,
                                      &r->reader) == 0);
+    reader_set_required(r->reader, 0, ""); /* the checker knows what open transactions hide */
 }
 
 /* ---- items: each is written once, under its number ---- */
