@@ -146,6 +146,15 @@ bool record_key_visit_forms(const struct record_key *key,
     return found;
 }
 
+bool record_key_is_stored_form(const char *key, size_t n)
+{
+    struct batch_record r = {0};
+    struct batch_extras x = {0};
+    char digest[BATCH_DIGEST_KEY];
+    batch_set_kafka_key(&r, &x, key, n, digest);
+    return x.key == NULL && memchr(key, '\\', n) == NULL;
+}
+
 struct text_span record_key_unquote(struct text_span json, struct out_buffer *buffer)
 {
     buffer->len = 0;

@@ -42,6 +42,10 @@ void key_query_free(struct key_query *q);
 
 bool key_query_matches(const struct key_query *q, const struct record_key *key);
 
+/* Returns true if a printed key is also the partition key of its records. It is not if it has
+ * escapes, or if only Kafka allows it, like the empty key. */
+bool record_key_is_stored_form(const char *key, size_t n);
+
 /* Returns the contents of a decoded key that is a string, in `buffer`, or else the key itself. */
 struct text_span record_key_unquote(struct text_span json, struct out_buffer *buffer);
 

@@ -76,7 +76,7 @@ void scan_filter_open(struct record_scan *l)
     l->filter.text = console_text(l->call, "text");
     if (l->key_search != NULL) {
         key_query_init_exact(&l->filter.key, l->key_search->key);
-    } else if (key[0] != '\0') {
+    } else if (json_is_string(json_object_get(l->call->input, "key"))) {
         key_query_init(&l->filter.key, key,
                        json_is_true(json_object_get(l->call->input, "integer_keys")));
     }

@@ -1,13 +1,18 @@
 """Tests options of get, tail, put and group reset. The argument is the program."""
 
 import base64
+import bz2
+import gzip
 import hashlib
 import json
+import lzma
 import os
 import subprocess
 import sys
 import time
+import urllib.error
 import urllib.request
+from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 from checks import check, equal, finish, wait_for
@@ -104,7 +109,7 @@ def test_tail_and_selection():
         )
     refuses(2, "--follow", "get", "s", "--until", "-1m", "--follow")
     refuses(2, "before --start", "get", "s", "--start", "-1m", "--until", "-2m")
-    refuses(2, "empty", "get", "s", "--key", "")
+    equal("the empty key selects no other key", sluice("get", "s", "--key", ""), [])
 
     with subprocess.Popen(
         ["timeout", "100", SLUICE, "tail", "s", "--limit", "1"], stdout=subprocess.PIPE, text=True
@@ -177,7 +182,7 @@ def test_deletes():
     for distribution in "keys", "kafka":
         name = f"deletes-{distribution}"
         sluice("stream", "create", name, "--shards", "4", "--distribution", distribution)
-        keys = [*KEYS, "x" * 300, b"\xfe\n"]
+        keys = [*KEYS, "x" * 300, b"\xfe\n", ""]
         produce(name, *({"key": k, "value": "v", "partition": i % 4} for i, k in enumerate(keys)))
         produce(name, {"key": "k0", "value": "v", "partition": 3})
         shown = sorted({line.split("\t")[0] for line in sluice("get", name, "--show-key")})
@@ -188,6 +193,63 @@ def test_deletes():
         equal("an absent key", [key for key, _, _ in held[""]].count("absent"), 1)
         deleted = [entry for entry in held[""] if entry[0] != "absent"]
         equal(f"{name}: a tombstone follows each value", sorted(deleted), sorted(held["v"]))
+
+
+def test_keys_that_only_kafka_allows():
+    sluice("stream", "create", "odd", "--shards", "1")
+    keys = ["", "x" * 300]
+    produce("odd", *({"key": key, "value": f"of {len(key)}"} for key in [*keys, "k"]))
+    for key in keys:
+        equal("get finds the key", sluice("get", "odd", "--key", key), [f"of {len(key)}"])
+        found = [r["data"] for r in search(stream="odd", key=key)["records"]]
+        equal("and so does the API", found, [f"of {len(key)}"])
+        sluice("put", "odd", "--delete", data=f"{key}\n".encode())
+        value, tombstone = records("odd", "--key", key)
+        equal("its tombstone has the same partition key", tombstone["key"], value["key"])
+    sluice("stream", "create", "even", "--shards", "1")
+    refuses(1, "must have 1 to", "put", "even", "--delete", data=b"\n")
+
+
+def test_open_transaction():
+    def search_error(**request):
+        try:
+            return call_api(**request)
+        except urllib.error.HTTPError as e:
+            return json.load(e)["message"]
+
+    sluice("stream", "create", "open", "--shards", "2")
+    produce("open", {"key": "k", "value": "before", "partition": 1})
+    producer = Producer(KAFKA | {"transactional.id": "slow"})
+    producer.init_transactions()
+    producer.begin_transaction()
+    for _ in range(3):
+        producer.produce("open", "undecided", partition=1)
+    producer.flush()
+    equal("a transaction that hides nothing else", sluice("get", "open"), ["before"])
+    equal("does not fail a search", len(search(stream="open", key="k")["records"]), 1)
+    produce("open", {"key": "k", "value": "after", "partition": 1})
+    tombstone = {"stream": "open", "key": "k", "data": "", "extras": {"null_value": True}}
+    with ThreadPoolExecutor(5) as pool:
+        get = pool.submit(run, "get", "open", "--key", "k")
+        last = pool.submit(run, "get", "open", "--last", "1")
+        delete = pool.submit(run, "put", "open", "--delete", data=b"k\n")
+        found = pool.submit(search_error, name="records", stream="open", key="k")
+        put = pool.submit(search_error, name="put", **tombstone)
+    for done in get.result(), last.result(), delete.result():
+        check(str(done.args), done.returncode == 1 and b"transaction 'slow'" in done.stderr, done)
+    for message in found.result(), put.result():
+        check("the API names the transaction", "transaction 'slow'" in message, message)
+    began = get.result().stderr.decode().split("since ")[1].split(". ")[0]
+    equal("--until reads the earlier records", sluice("get", "open", "--until", began), ["before"])
+    page = search(stream="open", key="k", partial=True)["records"]
+    equal("and so does a page", [r["data"] for r in page], ["before"])
+    with ThreadPoolExecutor(2) as pool:
+        lines = pool.submit(sluice, "get", "open")
+        found = pool.submit(search, stream="open", key="k")
+        time.sleep(0.5)
+        producer.abort_transaction()
+    equal("get waits for a short transaction", lines.result(), ["before", "after"])
+    equal("and so does a search", len(found.result()["records"]), 2)
 
 
 def test_api_tombstones():
@@ -238,6 +300,27 @@ def test_json_input():
     equal("formatted JSON stores nothing", len(records("json")), before)
     sluice("put", "json", "--raw", data=b"[\n1\n]\n\n")
     equal("--raw stores each line", len(records("json")), before + 4)
+
+
+def test_compressed_input():
+    sluice("stream", "create", "packed", "--shards", "1")
+    for module, program in (gzip, "gzip"), (bz2, "bzip2"), (lzma, "xz"):
+        for options in [], ["--delete"]:
+            refuses(1, f"'{program} -dc'", "put", "packed", *options, data=module.compress(b"a\n"))
+    equal("compressed input stores nothing", records("packed"), [])
+    packed = gzip.compress(b"a\nb\n")
+    sluice("put", "packed", data=subprocess.check_output(["gzip", "-dc"], input=packed))
+    sluice("put", "packed", "--whole", data=packed)
+    equal("its lines, and the whole", len(records("packed")), 3)
+
+
+def test_dates_without_separators():
+    sluice("stream", "create", "dates", "--shards", "1")
+    sluice("put", "dates", data=b"a\n")
+    for digits in "20900131", "2090013110", "209001311015", "20900131101500":
+        refuses(2, "write it like 2026-01-31T10:15", "get", "dates", "--until", digits)
+    for later in "2090-01-31T10:15", "3789540900", "3789540900000":
+        equal(f"--until {later}", sluice("get", "dates", "--until", later), ["a"])
 
 
 def test_key_in_aggregate():

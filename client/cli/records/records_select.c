@@ -23,9 +23,6 @@ int records_select_parse(struct records *g)
     g->until_ms = UINT64_MAX;
     g->key = cli_value(c, "key");
     g->apart = g->apart || g->key != NULL;
-    if (g->key != NULL && g->key[0] == '\0') {
-        return cli_usage(c, "--key must not be empty");
-    }
     if (records_parse_search(c, "key", &g->by_hash) != CLI_DONE) {
         return CLI_USAGE;
     }
@@ -51,11 +48,7 @@ void records_select_shards(struct records *g, const Sluice__StreamInfo *s)
     if (!g->by_hash) {
         return;
     }
-    struct batch_record r = {0};
-    struct batch_extras extras = {0};
-    char digest[BATCH_DIGEST_KEY];
-    batch_set_kafka_key(&r, &extras, g->key, strlen(g->key), digest);
-    bool is_stored_form = extras.key == NULL && g->out.keys == NULL && strchr(g->key, '\\') == NULL;
+    bool is_stored_form = g->out.keys == NULL && record_key_is_stored_form(g->key, strlen(g->key));
     g->by_hash = is_stored_form && g->whole && !g->by_partition && !s->spread && !s->by_partition;
     hash_key_of(g->key, strlen(g->key), &g->key_hash);
 }

@@ -10,6 +10,7 @@
 #include "client/cli/records/records.h"
 #include "client/common/lines.h"
 #include "client/common/tombstone_target.h"
+#include "client/lib/held_shards.h"
 #include "proto/util/hash_bytes.h"
 #include "proto/util/id_table.h"
 #include "proto/util/str.h"
@@ -27,7 +28,7 @@ struct tombstones {
     struct cli *cli;
     struct arena arena;
     struct id_table lines;
-    bool is_raw, has_escapes;
+    bool is_raw, has_other_forms; /* some line is not a partition key as it is stored */
     Sluice__StreamReply *reply;
     struct strbuf shown; /* the current record's key, as --show-key prints it */
     /* while the additional records are written */
@@ -46,11 +47,11 @@ static struct tombstone_line *find_line(const struct tombstones *t, const void *
 static void add_line(struct tombstones *t, const char *p, size_t n)
 {
     n -= n > 0 && p[n - 1] == '\r' && !t->is_raw;
-    if (n > 0 && find_line(t, p, n) == NULL) {
+    if (find_line(t, p, n) == NULL) {
         struct tombstone_line *line = arena_alloc(&t->arena, sizeof *line);
-        *line = (struct tombstone_line){.text = {memcpy(arena_alloc(&t->arena, n), p, n), n}};
+        *line = (struct tombstone_line){.text = {memcpy(arena_alloc(&t->arena, n + 1), p, n), n}};
         id_table_add(&t->lines, hash_bytes(p, n), line);
-        t->has_escapes |= memchr(p, '\\', n) != NULL;
+        t->has_other_forms |= !record_key_is_stored_form(p, n);
     }
 }
 
@@ -138,7 +139,7 @@ static bool visit_record(struct records *g, const struct sluice_records *b, size
     struct record_key key = {.record = &b->v[i], .extras = sluice_record_extras(b, i)};
     const struct visited_record v = {t, {b->shard, key.record, key.extras}};
     strbuf_truncate(&t->shown, 0);
-    if (t->has_escapes) {
+    if (t->has_other_forms) {
         if (!record_fields_add_key(&t->shown, g->out.keys, b, i)) {
             return false;
         }
@@ -162,7 +163,8 @@ static int search_stream(struct tombstones *t)
                         .apart = true,
                         .until_ms = UINT64_MAX};
     int status = record_decoder_open(&o, s, &g.out.keys) ? CLI_DONE : CLI_FAILED;
-    if (status == CLI_DONE && (tombstone_needs_search(s) || t->has_escapes)) {
+    if (status == CLI_DONE && (tombstone_needs_search(s) || t->has_other_forms)) {
+        held_shards_find(t->cli->client, t->cli->env, t->reply);
         status = records_read(&g, s);
     }
     record_decoder_close(g.out.keys);

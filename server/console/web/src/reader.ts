@@ -99,7 +99,8 @@ export function reader(stream: string, w: ReadOptions): Reader {
   let below: Row[] = [];
   let left = 0;
   const filtered = w.key !== "" || w.text !== "";
-  const filter = { key: w.key, integer_keys: w.integer_keys, text: w.text, partial: true };
+  const key = w.key === "" ? undefined : w.key;
+  const filter = { key, integer_keys: w.integer_keys, text: w.text, partial: true };
   const fetchRecords = (signal: AbortSignal, more: object): Promise<Found> =>
     call("records", { stream, ...filter, limit: PAGE_RECORDS, ...more }, signal);
   const shards = async (signal: AbortSignal): Promise<ShardInfo[]> => {
