@@ -134,7 +134,7 @@ int scan_open(struct sluice *s, const struct scan_options *o, struct shard_reade
         return code;
     }
     reader_set_required(x->reader, o->is_partial ? 0 : x->until_ms + (x->until_ms < UINT64_MAX),
-                        ", or limit approximate_arrival_time to a minute before that");
+                        ", or limit approximate_arrival_time to over a minute before that");
     sluice_reader_pause(x->reader, true);
     *out = x;
     return 0;
