@@ -479,7 +479,12 @@ int cli_reshard(struct cli *c, const Sluice__StreamReshard *m, bool no_wait, Slu
 
 bool cli_parse_time(struct cli *c, const char *text, uint64_t *ms)
 {
-    if (row_time_is_compact(text, strlen(text))) {
+    /* From 2030 on, some of the Unix times that a script computes also spell a date. */
+    size_t len = strlen(text);
+    bool is_past_unix_time = (len == 10 || len == 13) && cli_open_loop(c) &&
+                             strspn(text, "0123456789") == len &&
+                             moment_parse(text, 0, ms) && *ms <= env_wall_ms(c->env);
+    if (row_time_is_compact(text, len) && !is_past_unix_time) {
         cli_error("'%s' looks like a date; write it like 2026-01-31T10:15", text);
         return false;
     }
