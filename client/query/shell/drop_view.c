@@ -99,8 +99,10 @@ static bool delete_parts(struct streams *s, const char *name, struct view_parts 
         return false;
     }
     return !parts.has_table || parts.owns_table || view_table_delete(&table, reason) == 0 ||
-           err_fail(err, "view %s has no query now, but its table may remain: %.300s", name,
-                    reason);
+           err_fail(err,
+                    "view %s has no query now, but its table may remain: %.300s. To delete that "
+                    "anyway, run 'sluice stream delete %s --force'",
+                    name, reason, name);
 }
 
 bool drop_view(struct streams *s, const char *name, bool *existed, char err[ERR_MAX])

@@ -12,6 +12,7 @@
 #include "server/state/map/map_compaction.h"
 #include "server/state/map/map_log_group.h"
 #include "server/state/map/map_origins.h"
+#include "server/state/map/map_log_group.h"
 #include "server/state/map/map_view.h"
 
 const struct map_stream *map_internal_owner(const struct cluster_map *m, const char *account,
@@ -28,10 +29,14 @@ const char *map_stream_title(const struct cluster_map *m, const struct map_strea
                              char out[STREAM_TITLE_MAX])
 {
     const struct map_stream *source = map_copy_source(m, s->account, s->name);
-    if (source == NULL) {
-        return stream_title(s->name, out);
+    const struct map_stream *owner = map_internal_owner(m, s->account, s->name);
+    if (source != NULL) {
+        snprintf(out, STREAM_TITLE_MAX, "compacted copy of %.40s", source->name);
+    } else if (owner != NULL) {
+        snprintf(out, STREAM_TITLE_MAX, "log group %.50s", map_log_group_name(owner));
+    } else {
+        stream_title(s->name, out);
     }
-    snprintf(out, STREAM_TITLE_MAX, "compacted copy of %.40s", source->name);
     return out;
 }
 

@@ -137,10 +137,11 @@ static void report_missed(struct controller *c, const struct map_stream *s,
               s->account, v->records, v->uncounted, log_quoted(quoted, sizeof quoted, reason));
     if (v->records > 0) {
         err_set(g->missed, "the backup missed %s%" PRIu64 " records of the deleted %s",
-                v->uncounted > 0 ? "at least " : "", v->records, stream_title(s->name, title));
+                v->uncounted > 0 ? "at least " : "", v->records,
+                map_stream_title(c->map, s, title));
     } else {
         err_set(g->missed, "the backup may have missed the last records of the deleted %s",
-                stream_title(s->name, title));
+                map_stream_title(c->map, s, title));
     }
     g->missed_until_ms = controller_now(c) + NOTE_MS;
 }
@@ -191,7 +192,7 @@ static bool must_wait(struct controller *c, const struct map_stream *s, struct g
     }
     char title[STREAM_TITLE_MAX];
     reconciler_note(c, "%s is being deleted: the backup still needs %u of its shards%s",
-                    stream_title(s->name, title), v.lacking,
+                    map_stream_title(c->map, s, title), v.lacking,
                     d->stalled ? ", and cannot get them now. Repair that, or repeat the deletion "
                                  "with --force"
                                : "");
@@ -219,7 +220,7 @@ static void refuse_stalled(struct call *call, const struct map_stream *s)
     err_set(err,
             "%.160s is closed, and will be removed once the backup has its last records, which it "
             "cannot get now. " POINT_ADVICE,
-            stream_title(s->name, title));
+            map_stream_title(call->c->map, s, title));
     call_error(call, call_set_reason(call, SLUICE_REASON_LOSS), err);
 }
 
@@ -247,9 +248,7 @@ bool store_guard_holds_deleting_call(struct call *call, const struct map_stream 
         d->forced = false; /* that deletion has failed */
     }
     /* While the backup works, the round after the shards' end is enough. */
-    bool is_in_doubt = c->store->config.m->paused || c->store->rounds.failures > 0 ||
-                       store_guard_outage(c, &(struct guard_demand){0}) != NULL;
-    return choice == UNSAVED_REFUSE && is_in_doubt &&
+    return choice == UNSAVED_REFUSE && store_guard_is_in_doubt(c) &&
            store_guard_await_point(call, stream, BACKUP_BEFORE_DELETE, true);
 }
 

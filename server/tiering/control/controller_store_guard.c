@@ -7,6 +7,7 @@
 #include "proto/internal_stream.h"
 #include "proto/unpack.h"
 #include "server/state/map/map_compaction.h"
+#include "server/state/map/map_internal.h"
 #include "server/state/map/topic_settings.h"
 #include "server/tiering/store/point_request.h"
 
@@ -37,7 +38,7 @@ struct guard_waiter {
     uint64_t since_ms;       /* by store_round_time() */
     bool resumable;          /* its next attempt can be recognized by `key` */
     uint8_t key[16];         /* as in struct deferred_change */
-    struct saved_ends *ends; /* can serve a deletion instead of a round; may be NULL */
+    struct saved_ends *ends; /* can serve the call instead of a round; may be NULL */
 };
 
 /* ---- what the backup has ---- */
@@ -47,6 +48,12 @@ bool store_guard_protects(struct controller *c, const struct map_stream *stream)
     const Sluice__StoreConfig *m = store_control_config(c);
     return m != NULL && store_config_backs_up(m) && m->fenced[0] == '\0' &&
            (stream == NULL || !store_config_excludes(m, map_stream_store_id(c->map, stream)));
+}
+
+bool store_guard_is_in_doubt(const struct controller *c)
+{
+    return c->store->config.m->paused || c->store->rounds.failures > 0 ||
+           store_guard_outage(c, &(struct guard_demand){0}) != NULL;
 }
 
 bool store_guard_skips_shard(const struct controller *c, const struct map_shard *shard)
@@ -232,8 +239,14 @@ static void refuse_loss(struct call *call, const struct map_stream *stream, cons
     char err[ERR_MAX], title[STREAM_TITLE_MAX];
     err_set(err,
             "nothing was changed, because the backup may lack the latest records of %.160s: "
-            "%.150s. " POINT_ADVICE,
-            stream_title(stream->name, title), reason);
+            "%.150s. ",
+            map_stream_title(call->c->map, stream, title), reason);
+    if (call->kind == FRAME_JOB_CHANGE) { /* DROP MATERIALIZED VIEW has no option */
+        err_append(err, POINT_REPAIR "run 'sluice query delete %s --force' to lose them",
+                   stream->name);
+    } else {
+        err_append(err, POINT_ADVICE);
+    }
     call_error(call, call_set_reason(call, SLUICE_REASON_LOSS), err);
 }
 
@@ -324,7 +337,7 @@ bool store_guard_await_point(struct call *call, const struct map_stream *stream,
     }
     required = required && c->map->level >= FEATURE_LEVEL_SAFE_DEFAULTS;
     bool compares_ends =
-        required && reason == BACKUP_BEFORE_DELETE && store_deletion_needs_only_ends(c, stream);
+        required && store_guard_is_in_doubt(c) && store_deletion_needs_only_ends(c, stream);
     if (!c->store->config.m->paused || compares_ends) {
         struct guard_waiter *w =
             add_waiter(call, stream, stream != NULL ? stream->id : whole, 0, reason, required);
@@ -354,17 +367,11 @@ bool store_guard_holds_retention(struct call *call, const struct map_stream *str
                    (old->retention_bytes == 0 || next.retention_bytes < old->retention_bytes);
     bool new_policy = next.cleanup != old->cleanup ||
                       (e->topic.cleanup != 0 && map_compaction_is_deferred(stream));
-    if ((!smaller && next.retention_ms >= old->retention_ms && !new_policy) ||
-        !store_guard_protects(call->c, stream)) {
-        return false;
-    }
-    /* A period that reaches back to the last round expires only records that the backup has. */
-    uint64_t now_ms = store_round_time(call->c);
-    uint64_t expired_ms = now_ms - min_u64(now_ms, next.retention_ms);
-    bool may_lose =
-        smaller || new_policy ||
-        (stream->created_ms < expired_ms && !store_guard_has_stream(call->c, stream, expired_ms));
-    return store_guard_await_point(call, stream, BACKUP_BEFORE_RETENTION, may_lose && !force);
+    /* Records that a lower limit spares now can still exceed it before the backup has them. */
+    bool lower =
+        next.cleanup != CLEANUP_COMPACT && (smaller || next.retention_ms < old->retention_ms);
+    return (lower || new_policy) &&
+           store_guard_await_point(call, stream, BACKUP_BEFORE_RETENTION, !force);
 }
 
 /* ---- STORE_CHANGE ---- */

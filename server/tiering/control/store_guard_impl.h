@@ -85,6 +85,8 @@ bool store_guard_await_point(struct call *call, const struct map_stream *stream,
 
 /* Returns true if the cluster's backup includes the stream, even while the store is paused. */
 bool store_guard_protects(struct controller *c, const struct map_stream *stream);
+/* Returns true if the cluster's store is paused or failing. */
+bool store_guard_is_in_doubt(const struct controller *c);
 /* Returns true if the shard cannot have records that are only on the nodes. */
 bool store_guard_skips_shard(const struct controller *c, const struct map_shard *shard);
 /* Returns the shard's entry in the last committed round, or NULL. */

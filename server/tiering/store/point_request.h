@@ -12,8 +12,8 @@
     "the backup does not have the records yet: try again. To remove them regardless, run " \
     "'sluice store pause' and use --force"
 /* Ends the refusal of a change that would remove records which the backup cannot get. */
-#define POINT_ADVICE \
-    "Resume or repair the backup (see 'sluice store describe'), or use --force to lose them"
+#define POINT_ADVICE POINT_REPAIR "use --force to lose them"
+#define POINT_REPAIR "Resume or repair the backup (see 'sluice store describe'), or "
 /* Any other request for a point gets this while the store works, and is then repeated. */
 #define POINT_IS_RUNNING "the backup does not have the records yet: its round is still running"
 
