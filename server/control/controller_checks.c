@@ -12,6 +12,7 @@
 #include "server/control/jobs/jobs.h"
 #include "server/control/placement/placement.h"
 #include "server/control/placement/stream_replicas.h"
+#include "server/control/streams/key_moves.h"
 #include "server/control/streams/streams.h"
 #include "server/tiering/control/store_control.h"
 
@@ -157,6 +158,9 @@ static int check_create(struct call *call, void *message, const char **why)
     }
     if (m->spread && !m->on_demand) {
         return invalid(why, "distribution AUTO requires an on-demand stream");
+    }
+    if (key_moves_check_creation(call, m) != SLUICE_E_OK) {
+        return invalid(why, call->reason);
     }
     if (m->by_partition || m->limits_off) {
         call->level = FEATURE_LEVEL_KAFKA;

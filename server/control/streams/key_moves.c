@@ -54,9 +54,39 @@ static bool changes_shards(const struct controller *c, const Sluice__StreamUpdat
     return (max != 0 && max < s->n_open) || (m->warm && warm_shards > stream_quota_shards(s));
 }
 
+static bool selects_compaction(const Sluice__TopicSettings *t, bool otherwise)
+{
+    return t == NULL || t->cleanup == SLUICE__TOPIC_SETTINGS__CLEANUP__SAME
+               ? otherwise
+               : t->cleanup != SLUICE__TOPIC_SETTINGS__CLEANUP__DELETE;
+}
+
+static int check_spread(struct call *call, bool spreads, bool compacts)
+{
+    return !spreads || !compacts
+               ? SLUICE_E_OK
+               : err_code(SLUICE_E_INVALID, call->reason,
+                          "a compacted stream cannot have distribution auto, which keeps no key in "
+                          "one shard, so deleted keys would return: use distribution keys");
+}
+
+int key_moves_check_creation(struct call *call, const Sluice__StreamCreate *m)
+{
+    return check_spread(call, m->spread, selects_compaction(m->topic, false));
+}
+
 int key_moves_check_update(struct call *call, const Sluice__StreamUpdate *m,
                            const struct map_stream *s)
 {
+    bool compacts = s->settings.cleanup != CLEANUP_DELETE;
+    bool spreads = m->distribution != 0
+                       ? m->distribution == SLUICE__STREAM_UPDATE__DISTRIBUTION__AUTO
+                       : s->spread && m->mode != SLUICE__STREAM_UPDATE__MODE__PROVISIONED;
+    /* A stream that an earlier release gave both settings can still be updated. */
+    if (!(s->spread && compacts) &&
+        check_spread(call, spreads, selects_compaction(m->topic, compacts)) != SLUICE_E_OK) {
+        return SLUICE_E_INVALID;
+    }
     const char *change = changes_distribution(m, s)      ? "distribution"
                          : changes_shards(call->c, m, s) ? "shards"
                                                          : NULL;
