@@ -17,8 +17,15 @@ short='[5400000,2,1073741824,"delete","keys",1,{}]'
 same "its settings" "$short" "$(settings short)"
 status "a compacted stream" 0 "$sluice" stream create table --distribution kafka --shards 2 \
     --cleanup compact --retention 5m --tombstone-retention 1h
+echo v | "$sluice" put table --key k
 status "more shards without --force" 1 "$sluice" stream update table --shards 5
 told "the refusal" 'deleted keys can return.*--force'
+status "too many replicas" 1 "$sluice" stream update short --retention 2h --replicas 5
+status "too many shards" 1 "$sluice" stream update short --retention 2h --shards 3
+same "neither changes the retention" "$short" "$(settings short)"
+status "a compacted stream with distribution auto" 1 "$sluice" stream create spread \
+    --mode on-demand --distribution auto --cleanup compact
+told "the refusal" 'use distribution keys'
 status "a split without --force" 1 "$sluice" shard split table 0
 status "more than twice the shards" 0 "$sluice" stream update table --shards 5 --force
 table='[-1,1000000,-1,"compact","kafka",5,{"delete.retention.ms":"3600000"}]'

@@ -1,5 +1,6 @@
 /* sluice shard list|split|merge|transfer */
 #include "client/cli/cli.h"
+#include "client/cli/streams/stream_steps.h"
 
 #include <stdlib.h>
 #include <string.h>
@@ -113,9 +114,10 @@ static json_t *children_of(const Sluice__StreamInfo *s, uint32_t parent)
 }
 
 /* Asks, waits, tells. */
-static int reshard(struct cli *c, const Sluice__StreamReshard *m, const char *what)
+static int reshard(struct cli *c, Sluice__StreamReshard *m, const char *what)
 {
     Sluice__StreamReply *reply;
+    m->force = stream_steps_may_move_keys(c, m->name);
     int status = cli_reshard(c, m, cli_flag(c, "no-wait"), &reply);
     if (status != CLI_DONE) {
         return status;
@@ -145,7 +147,6 @@ static int split(struct cli *c)
     struct hash128 at;
     m.name = (char *)(uintptr_t)c->words[0];
     m.kind = SLUICE__STREAM_RESHARD__KIND__SPLIT;
-    m.force = cli_flag(c, "force");
     if (!parse_shard(c, 1, &m.shard)) {
         return CLI_USAGE;
     }
@@ -177,7 +178,6 @@ static int merge(struct cli *c)
     Sluice__StreamReshard m = SLUICE__STREAM_RESHARD__INIT;
     m.name = (char *)(uintptr_t)c->words[0];
     m.kind = SLUICE__STREAM_RESHARD__KIND__MERGE;
-    m.force = cli_flag(c, "force");
     if (!parse_shard(c, 1, &m.shard) || !parse_shard(c, 2, &m.adjacent)) {
         return CLI_USAGE;
     }

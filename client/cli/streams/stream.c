@@ -9,6 +9,7 @@
 #include "client/cli/streams/stream_partitions.h"
 #include "client/cli/streams/stream_removal.h"
 #include "client/cli/streams/stream_replicas.h"
+#include "client/cli/streams/stream_steps.h"
 #include "client/cli/streams/stream_topic.h"
 #include "client/cli/streams/transaction.h"
 #include "client/common/view_table.h"
@@ -311,12 +312,17 @@ static int update(struct cli *c)
     }
     m.topic = topic.topic;
     m.record_max = (uint32_t)record_max;
-    m.force = cli_flag(c, "force");
     Sluice__StreamReply *reply = NULL;
     struct cli_undo undo = {.stream = m.name};
     stream_topic_note_minutes(c, &topic);
-    status = stream_removal_prepare_update(c, &topic, &undo);
+    if (settings + (replicas != 0) + (shards != 0) > 1) {
+        const struct stream_steps steps = {&m, (uint32_t)replicas, (uint32_t)shards};
+        status = stream_steps_check(c, &steps);
+    }
+    status = status == 0 ? stream_removal_prepare_update(c, &topic, &undo) : status;
     if (status == 0 && settings) {
+        bool may_move = m.distribution != 0 || m.mode != 0 || m.warm || m.set_max_shards;
+        m.force = may_move ? stream_steps_may_move_keys(c, m.name) : cli_flag(c, "force");
         status = cli_request(c, FRAME_STREAM_UPDATE, &m.base, NULL, &reply);
     }
     if (status == 0 && settings) {
@@ -347,7 +353,7 @@ static int update(struct cli *c)
         to.name = m.name;
         to.kind = SLUICE__STREAM_RESHARD__KIND__COUNT;
         to.target = (uint32_t)shards;
-        to.force = m.force;
+        to.force = stream_steps_may_move_keys(c, m.name);
         status = cli_reshard(c, &to, cli_flag(c, "no-wait"), &reply);
     }
     if (status != 0 && changed != NULL) {
