@@ -27,9 +27,14 @@ static const struct level_check checks[] = {
      "mapping, do that for its function, and then update the mapping.",
      false},
     {"connection_needs_tls", level_check_connections,
-     "Run 'sluice connection update NAME' with '--ca FILE', or with an address that ends in "
-     "'?sslmode=verify-full', and then 'sluice connection test NAME'. For a server without TLS, "
-     "use '?sslmode=disable'.",
+     "Run 'sluice connection update NAME' with '--ca FILE', or with '--secret-file FILE' and an "
+     "'--address' that ends in '?sslmode=verify-full', and then 'sluice connection test NAME'. For "
+     "a server without TLS, use '?sslmode=disable'.",
+     false},
+    {"delivery_only_appends", level_check_delivery_modes,
+     "After 'sluice cluster release', run 'sluice delivery update NAME --mode append' to keep "
+     "every version of a row. If the destination can be a mirror instead, the delivery's status "
+     "then shows that command.",
      false},
     {"policy_without_effect", level_check_policies,
      "Correct the policy, and set it again. Until then, the named part restricts nothing.", true},

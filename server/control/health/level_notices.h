@@ -32,5 +32,6 @@ void level_check_job_roles(struct controller *c, struct level_notices *notices);
 void level_check_connections(struct controller *c, struct level_notices *notices);
 void level_check_policies(struct controller *c, struct level_notices *notices);
 void level_check_job_members(struct controller *c, struct level_notices *notices);
+void level_check_delivery_modes(struct controller *c, struct level_notices *notices);
 
 #endif

@@ -81,6 +81,8 @@ for name_port in right:9 wrong:8; do
 done
 did create_firehose keyed '"S3DestinationConfiguration": {'"$bucket"', "EncryptionConfiguration":
     {"KMSEncryptionConfig": {"AWSKMSKeyARN": "arn:aws:kms:us-east-1:000000000000:key/1"}}}'
+did "$old/sluice" stream create rows --cleanup compact
+did "$old/sluice" delivery create appends --from rows --to postgres:t --connection local
 did "$old/sluice" cluster hold
 did "$old_cluster" stop 1 --dir "$dir"
 did "$cluster" start 1 --dir "$dir"
@@ -89,7 +91,7 @@ did "$cluster" start 1 --dir "$dir"
 started_pids+=($!)
 
 check "the check lists what will stop" \
-    until_prints 20 'delivery:fixed delivery:typo fixed remote' notices
+    until_prints 20 'delivery:fixed delivery:typo fixed remote delivery:appends' notices
 check "a stored job still runs" until_ok 30 shows typo '^state +running'
 check "and can be updated" exits 0 "$sluice" delivery update typo --every 9s
 check "a stored connection still works" reveals remote
@@ -97,8 +99,12 @@ check "a new job is refused" exits 1 "$sluice" delivery create new --to http --r
 check "a new connection needs an sslmode" exits 1 connect "$sluice" create new 192.0.2.1:5432/d
 check "as its message advises" says 'sslmode=disable'
 did "$sluice" delivery update fixed --role none
-did connect "$sluice" update fixed '192.0.2.1:5432/d?sslmode=disable'
-check "the remedies end the notices" until_prints 10 'delivery:typo remote' notices
+exits 0 "$sluice" cluster check
+check "a new address needs the secret" says "'--secret-file FILE' and an"
+printf secret-of-fixed >"$work/secret"
+did "$sluice" connection update fixed --secret-file "$work/secret" \
+    --address '192.0.2.1:5432/d?sslmode=disable'
+check "the remedies end the notices" until_prints 10 'delivery:typo remote delivery:appends' notices
 
 did "$sluice" cluster release
 check "the job stops" until_ok 30 shows typo 'stuck: .*not as its role'
@@ -112,6 +118,9 @@ check "the other jobs run" shows fixed '^state +running'
 did "$sluice" role create typo --for delivery
 did "$sluice" delivery update typo --role typo
 check "the job continues with a role" until_ok 60 shows typo '^state +running'
+check "the delivery that appends stops" until_ok 30 shows appends 'stuck: .*only appends'
+did "$sluice" delivery update appends --mode append
+check "it continues as advised" until_ok 60 shows appends '^state +running'
 check "the stored connection requires TLS" withholds remote
 did connect "$sluice" create new 192.0.2.1:5432/d
 check "and so does a new one" withholds new
