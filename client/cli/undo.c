@@ -8,8 +8,10 @@
 #include "client/cli/account.h"
 #include "client/cli/request_busy.h"
 #include "client/cli/selection.h"
+#include "proto/internal_stream.h"
 #include "proto/utf8.h"
 #include "proto/util/calendar.h"
+#include "proto/util/str.h"
 
 #define SHELL_SAFE "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789_.-/:"
 
@@ -93,8 +95,11 @@ int cli_refuse_deletion(const struct cli *c, const struct stream_readers *found,
                         const char *name)
 {
     struct strbuf refusal = {0};
-    bool refuses = !cli_is_forced(c) && readers_prevent_deletion(found, noun, name, &refusal);
-    int status = refuses ? cli_error("%s, or use --force", refusal.data) : CLI_DONE;
+    bool is_final = found->protected_table != NULL;
+    bool refuses =
+        (is_final || !cli_is_forced(c)) && readers_prevent_deletion(found, noun, name, &refusal);
+    int status =
+        refuses ? cli_error("%s%s", refusal.data, is_final ? "" : ", or use --force") : CLI_DONE;
     strbuf_free(&refusal);
     return status;
 }
@@ -110,7 +115,10 @@ static int check_leaders(struct cli *c, struct cli_undo *u)
     struct readers_check *check = readers_check_open("", stream, READERS_NONE);
     cli_run_series(c, readers_check_series(check));
     const struct stream_readers *found = readers_check_result(check);
-    int status = deleted != NULL ? cli_refuse_deletion(c, found, "stream", deleted) : CLI_DONE;
+    bool is_log = internal_stream_is_of(stream, INTERNAL_OF_LOG_GROUP);
+    int status = deleted == NULL ? CLI_DONE
+                 : is_log        ? cli_refuse_deletion(c, found, "log group", c->words[0])
+                                 : cli_refuse_deletion(c, found, "stream", deleted);
     u->partial = found->stopped > 0;
     readers_check_close(check);
     return status;
@@ -162,6 +170,7 @@ static bool inspect_backup(struct cli *c, struct cli_undo *u)
     } else {
         snprintf(u->url, sizeof u->url, "%s", r->url);
         utf8_tame(u->url, strlen(u->url), "");
+        u->has_connection = r->connection[0] != '\0';
         u->by_point = !u->deletion || u->required || r->keep_deleted_hours == 0;
         u->hours = (uint32_t)max_u64(
             u->deletion ? r->keep_deleted_hours : 0,
@@ -314,10 +323,15 @@ void cli_undo_print(const struct cli *c, const struct cli_undo *u)
     }
     fputs(cli_undo_lead_in(u), stderr);
     cli_undo_print_restore(c, u);
-    fprintf(stderr, " --at %s%s\n", calendar_format_iso_ms(time, u->point_ms),
-            u->deletion         ? ""
-            : u->stream != NULL ? " --replace --if-unchanged"
-                                : " --read-only");
+    fprintf(stderr, " --at %s", calendar_format_iso_ms(time, u->point_ms));
+    if (u->stream != NULL) {
+        fputs(u->deletion ? "\n" : " --replace --if-unchanged\n", stderr);
+        return;
+    }
+    fprintf(stderr, " --read-only --passphrase-file FILE%s\n",
+            u->has_connection                 ? " --connection NAME"
+            : str_has_prefix(u->url, "s3://") ? " --no-connection"
+                                              : "");
 }
 
 /* ---- sluice store point ---- */

@@ -25,6 +25,7 @@ struct cli_undo {
     const char *deleted_stream;
 
     char url[CLI_UNDO_URL_SIZE]; /* "" unless the backup is known to have what the change removes */
+    bool has_connection;         /* by which the nodes reach `url` */
     char obstacle[ERR_MAX];      /* why it may not undo the change, or "" */
     uint32_t hours;              /* for which it can */
     bool by_point;               /* only a restore point can */

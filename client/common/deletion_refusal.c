@@ -17,7 +17,12 @@ bool readers_prevent_deletion(const struct stream_readers *found, const char *no
                               const char *name, struct strbuf *out)
 {
     size_t start = out->len;
-    if (found->instances > 0) {
+    if (found->protected_table != NULL) {
+        strbuf_printf(out,
+                      "%s '%s' has the table %s with deletion protection: disable that first, with "
+                      "DynamoDB's UpdateTable",
+                      noun, name, found->protected_table);
+    } else if (found->instances > 0) {
         strbuf_printf(out, "%s '%s' has %u live consumer instance%s: stop them first", noun, name,
                       found->instances, found->instances == 1 ? "" : "s");
     } else if (found->active.n > 0) {

@@ -29,4 +29,8 @@ struct request_series {
                   const ProtobufCMessage *reply);
 };
 
+/* Sends all requests, and blocks. `wait` is called before each, for its notice and its delay. */
+void request_series_run(struct request_series *s, struct sluice *handle,
+                        void (*wait)(const struct series_request *r));
+
 #endif

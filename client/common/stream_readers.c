@@ -6,6 +6,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "client/common/table_protection.h"
 #include "client/common/target_statements.h"
 #include "proto/base.h"
 #include "proto/internal_stream.h"
@@ -22,7 +23,8 @@ enum { KCL_POLL_MS = 1000, ELECTION_MS = 5000, ELECTION_POLL_MS = 200 };
 /* The steps, in their order. A page of applications or groups is followed by a request for each of
  * its entries, and then by the next page. */
 enum readers_step {
-    STEP_INSTANCES, /* the only step for an application */
+    STEP_TABLES, /* an application has only this step and the next */
+    STEP_INSTANCES,
     STEP_STREAM,
     STEP_JOBS,
     STEP_APPLICATIONS,
@@ -63,6 +65,7 @@ struct readers_check {
         Sluice__KafkaGroups groups;
         Sluice__ConsumerList consumers;
         Sluice__Position position;
+        struct table_protection_request tables;
     } request;
     struct stream_readers result;
 };
@@ -305,6 +308,13 @@ static void on_application(struct readers_check *c, const Sluice__ApplicationInf
     select_application(c);
 }
 
+static void on_tables(struct readers_check *c, const Sluice__ItemsReply *reply)
+{
+    c->result.protected_table = table_protection_find(&c->request.tables, reply);
+    bool is_done = c->result.protected_table != NULL || c->scope == READERS_PROTECTION;
+    go_to(c, is_done ? STEP_DONE : STEP_INSTANCES, "");
+}
+
 static void on_instances(struct readers_check *c, const Sluice__ApplicationInfo *info)
 {
     if (info != NULL && kcl_may_have_stopped(info, c->waited_ms)) {
@@ -319,8 +329,9 @@ static void on_instances_failure(struct readers_check *c, int code, const char *
 {
     /* Kafka's coordinators deny this request to everyone. The deletion reports a wrong name. */
     bool is_denied = code == SLUICE_E_DENIED;
-    if (is_denied ? internal_stream_is(c->stream, INTERNAL_APPLICATION)
-                  : code != SLUICE_E_NOT_FOUND) {
+    if (c->scope != READERS_PROTECTION &&
+        (is_denied ? internal_stream_is(c->stream, INTERNAL_APPLICATION)
+                   : code != SLUICE_E_NOT_FOUND)) {
         c->result.lacks_permission = is_denied;
         snprintf(c->result.unknown, READERS_TEXT_MAX,
                  "cannot check for live consumer instances (%.256s)",
@@ -479,6 +490,11 @@ static enum frame_kind prepare_group_request(struct readers_check *c)
 static enum frame_kind prepare_request(struct readers_check *c, struct sluice_call_options *o)
 {
     switch (c->step) {
+    case STEP_TABLES:
+        table_protection_prepare(&c->request.tables, internal_stream_key(c->stream));
+        o->stream = c->stream;
+        o->timeout_ms = c->scope == READERS_PROTECTION ? REQUEST_TIMEOUT_MS : 0;
+        return FRAME_ITEMS;
     case STEP_INSTANCES:
         sluice__application__init(&c->request.application);
         o->stream = c->stream;
@@ -564,6 +580,7 @@ static void on_stream_failure(struct readers_check *c, int code, const char *mes
 static void on_failure(struct readers_check *c, int code, const char *message)
 {
     switch (c->step) {
+    case STEP_TABLES:
     case STEP_INSTANCES:
         on_instances_failure(c, code, message);
         break;
@@ -608,6 +625,9 @@ static void accept_readers_reply(struct request_series *s, int code, const char 
         return;
     }
     switch (c->step) {
+    case STEP_TABLES:
+        on_tables(c, (const Sluice__ItemsReply *)reply);
+        break;
     case STEP_INSTANCES:
         on_instances(c, ((const Sluice__ApplicationReply *)reply)->application);
         break;
@@ -647,7 +667,10 @@ struct readers_check *readers_check_open(const char *account, const char *stream
     c->scope = scope;
     c->account = xstrdup(account);
     c->stream = xstrdup(stream);
-    go_to(c, scope == READERS_INSTANCES ? STEP_INSTANCES : STEP_STREAM, "");
+    enum readers_step first = internal_stream_is(stream, INTERNAL_APPLICATION) ? STEP_TABLES
+                              : scope == READERS_INSTANCES                     ? STEP_INSTANCES
+                                                                               : STEP_DONE;
+    go_to(c, scope == READERS_ALL || scope == READERS_NONE ? STEP_STREAM : first, "");
     return c;
 }
 

@@ -37,15 +37,18 @@ struct stream_readers {
      * They do not prevent the deletion, because few users may list all of these. */
     char denied[READERS_TEXT_MAX];
     unsigned instances; /* the live ones of an application */
+    /* Its lease table with deletion protection, or NULL. Force does not delete that. */
+    const char *protected_table;
     /* Shards without a leader. The backup lacks their latest records, which the replicas on running
      * nodes may still have. */
     unsigned stopped, stopped_with_copy;
 };
 
 enum readers_scope {
-    READERS_ALL,      /* of a stream, and its shards */
-    READERS_NONE,     /* only its shards; none are found if it cannot be described */
-    READERS_INSTANCES /* of the application that has this hidden stream */
+    READERS_ALL,       /* of a stream, and its shards */
+    READERS_NONE,      /* only its shards; none are found if it cannot be described */
+    READERS_INSTANCES, /* of the application that has this hidden stream, and its tables */
+    READERS_PROTECTION /* only those tables; none are found if they cannot be read */
 };
 
 struct readers_check;
@@ -61,8 +64,8 @@ const struct stream_readers *readers_check_result(const struct readers_check *c)
 
 /* ---- deletion_refusal.c ---- */
 
-/* Returns true if only force may delete the object, and appends the reason and the remedy to `out`.
- * The caller can continue that with ", or use --force". */
+/* Returns true if the deletion is refused, and appends the reason and the remedy to `out`. Unless a
+ * table is protected, the caller can continue that with ", or use --force". */
 bool readers_prevent_deletion(const struct stream_readers *found, const char *noun,
                               const char *name, struct strbuf *out);
 /* Appends the first few descriptions. */

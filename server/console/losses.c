@@ -12,6 +12,7 @@
 #include "proto/message.h"
 #include "proto/unpack.h"
 #include "proto/util/str.h"
+#include "server/console/query_edit.h"
 #include "server/console/series.h"
 #include "server/control/controller.h"
 #include "server/control/lane_control.h"
@@ -21,11 +22,13 @@
 
 #define CHANGE(name) SLUICE__JOB_CHANGE__CHANGE__##name
 
-/* What a request destroys: a stream, or the state of a query. */
+/* What a request destroys: a stream, its records, or the state of a query. */
 struct loss_subject {
     const char *account, *noun, *name;
     const struct map_stream *stream; /* valid only until the check has started */
     const Sluice__JobChange *update; /* NULL for a restart */
+    bool is_forced;                  /* only deletion protection still applies */
+    const char *dormant_limit;       /* the field of TopicSettings that deletes the records */
 };
 
 struct loss_check {
@@ -33,6 +36,7 @@ struct loss_check {
     struct checked_request request;
     struct loss_subject subject;
     struct readers_check *readers;
+    Sluice__Query *query; /* after the update */
     struct replay_check replay;
     json_t *sources;              /* of `replay` */
     struct lane_control *control; /* the request for the stored query, or NULL */
@@ -56,6 +60,7 @@ void loss_check_free(struct loss_check *x)
     }
     replay_check_deinit(&x->replay);
     json_decref(x->sources);
+    sluice__query__free_unpacked(x->query, NULL);
     free(x);
 }
 
@@ -76,12 +81,14 @@ static void run_series(struct loss_check *x, struct request_series *series,
 static void on_readers_checked(struct series_run *r)
 {
     struct loss_check *x = container_of(r, struct loss_check, run);
+    const struct stream_readers *found = readers_check_result(x->readers);
     struct strbuf refusal = {0};
-    if (readers_prevent_deletion(readers_check_result(x->readers), x->subject.noun, x->subject.name,
-                                 &refusal)) {
-        console_refuse_loss(r->call, refusal.data);
-    } else {
+    if (!readers_prevent_deletion(found, x->subject.noun, x->subject.name, &refusal)) {
         x->request.proceed(x->request.arg);
+    } else if (found->protected_table != NULL) {
+        console_fail(r->call, SLUICE_E_REFUSED, refusal.data, NULL);
+    } else {
+        console_refuse_loss(r->call, refusal.data);
     }
     strbuf_free(&refusal);
 }
@@ -91,9 +98,20 @@ static void check_deletion(struct loss_check *x)
     const struct map_stream *s = x->subject.stream;
     x->readers = readers_check_open(s->account, s->name,
                                     x->request.kind == FRAME_LOG_GROUP_CHANGE ? READERS_NONE
+                                    : x->subject.is_forced                    ? READERS_PROTECTION
                                     : map_stream_hidden(s)                    ? READERS_INSTANCES
                                                                               : READERS_ALL);
     run_series(x, readers_check_series(x->readers), on_readers_checked);
+}
+
+static void refuse_dormant_limit(const struct loss_check *x)
+{
+    char err[ERR_MAX];
+    err_set(err,
+            "stream %.249s was not updated: this cleanup policy also applies its %s, which has had "
+            "no effect so far, and can delete records now. Set that in the same request",
+            x->subject.name, x->subject.dormant_limit);
+    console_refuse_loss(x->run.call, err);
 }
 
 /* ---- a query's state ---- */
@@ -151,6 +169,8 @@ static void on_update_plan(void *arg, struct work_result *r)
         refuse_state_loss(x, reason);
     } else if (json_is_true(json_object_get(preview, "loses_state"))) {
         refuse_state_loss(x, "it cannot be rebuilt");
+    } else if (!query_edit_matches_plan(x->query, json_object_get(plan, "edit"))) {
+        check_restart(x); /* all state may be rebuilt */
     } else {
         check_sources(x, json_incref(json_object_get(preview, "sources")));
     }
@@ -162,7 +182,7 @@ static void request_plan(struct loss_check *x, const Sluice__JobInfo *stored)
 {
     struct console_call *k = x->run.call;
     Sluice__QueryEdit edit = SLUICE__QUERY_EDIT__INIT;
-    Sluice__Query query = *x->subject.update->job->query;
+    Sluice__Query query = *x->query;
     edit.stored.data = message_pack(&stored->base, &edit.stored.len);
     edit.feature_level = k->console->lane->map->level;
     query.edit = &edit;
@@ -191,6 +211,7 @@ static void check_update(struct loss_check *x)
 {
     struct console_call *k = x->run.call;
     Sluice__JobList m = SLUICE__JOB_LIST__INIT;
+    x->query = query_edit_complete(k->console->lane->map, x->subject.update);
     m.account = x->subject.update->account;
     m.kind = SLUICE__JOB_KIND__QUERY;
     m.name = x->subject.update->job->name;
@@ -203,25 +224,34 @@ static void check_update(struct loss_check *x)
 
 /* ---- what a request destroys ---- */
 
-static bool have_same_statements(const Sluice__Query *a, const Sluice__Query *b)
-{
-    bool same = strcmp(a->text, b->text) == 0 && a->engine == b->engine &&
-                a->revision == b->revision && a->n_inputs == b->n_inputs;
-    for (size_t i = 0; same && i < a->n_inputs; i++) {
-        same = strcmp(a->inputs[i]->stream, b->inputs[i]->stream) == 0;
-    }
-    return same;
-}
-
-/* Other settings need no planner, and must be changeable while no worker runs. */
 static bool may_discard_state(const struct cluster_map *map, const Sluice__JobChange *m)
 {
-    Sluice__JobInfo *stored = map_read_query(map, m->account, m->job->name);
-    bool differs = stored != NULL && stored->query->partitions > 0 &&
-                   (m->version == 0 || m->version == stored->version) &&
-                   !have_same_statements(stored->query, m->job->query);
-    sluice__job_info__free_unpacked(stored, NULL);
+    Sluice__Query *next = query_edit_complete(map, m);
+    bool differs = next != NULL;
+    sluice__query__free_unpacked(next, NULL);
     return differs;
+}
+
+/* Returns the limit that a compacted stream has ignored, and that may delete records at once after
+ * the update. Returns NULL if there is none, or the update states it. */
+static const char *find_dormant_limit(const struct lane *l, const struct map_stream *s,
+                                      const Sluice__StreamUpdate *m)
+{
+    const Sluice__TopicSettings *t = m->topic;
+    if (s == NULL || s->settings.cleanup != CLEANUP_COMPACT || t == NULL ||
+        t->cleanup == SLUICE__TOPIC_SETTINGS__CLEANUP__SAME ||
+        t->cleanup == SLUICE__TOPIC_SETTINGS__CLEANUP__COMPACT) {
+        return NULL;
+    }
+    uint64_t period_ms = s->settings.retention_ms, now_ms = env_wall_ms(l->env);
+    uint64_t age_ms = now_ms - min_u64(now_ms, s->created_ms);
+    bool may_be_older = age_ms >= period_ms / max_u64(l->settings.time_scale, 1) ||
+                        (s->n_shards > 0 && s->shards[0].origin.restored);
+    if (t->retention_ms == 0 && m->retention_hours == 0 && period_ms < RETENTION_FOREVER_MS &&
+        may_be_older) {
+        return "retention_ms";
+    }
+    return t->retention_bytes == 0 && s->settings.retention_bytes != 0 ? "retention_bytes" : NULL;
 }
 
 static bool find_deleted(const struct cluster_map *map, const char *stream,
@@ -260,9 +290,17 @@ static bool find_subject(const struct console_call *k, const struct checked_requ
         bool is_application = internal_stream_is(deletion->name, INTERNAL_APPLICATION);
         *out = (struct loss_subject){.account = deletion->account,
                                      .noun = is_application ? "application" : "stream",
-                                     .name = internal_stream_key(deletion->name)};
-        return !deletion->force && find_deleted(map, deletion->name, out) &&
-               (is_application || !map_stream_hidden(out->stream));
+                                     .name = internal_stream_key(deletion->name),
+                                     .is_forced = deletion->force};
+        return find_deleted(map, deletion->name, out) &&
+               (is_application || (!deletion->force && !map_stream_hidden(out->stream)));
+    }
+    case FRAME_STREAM_UPDATE: {
+        const Sluice__StreamUpdate *m = (const Sluice__StreamUpdate *)q->message;
+        const struct map_stream *s = cluster_map_stream(map, m->account, m->name);
+        *out = (struct loss_subject){.name = m->name,
+                                     .dormant_limit = find_dormant_limit(k->console->lane, s, m)};
+        return !m->force && out->dormant_limit != NULL;
     }
     case FRAME_LOG_GROUP_CHANGE:
         *out = (struct loss_subject){.account = log->account,
@@ -293,7 +331,9 @@ void loss_check_start(struct console_call *k, const struct checked_request *q,
     struct loss_check *x = *out = xmalloc(sizeof *x);
     *x = (struct loss_check){.run.call = k, .request = *q};
     find_subject(k, q, &x->subject);
-    if (x->subject.stream != NULL) {
+    if (x->subject.dormant_limit != NULL) {
+        refuse_dormant_limit(x);
+    } else if (x->subject.stream != NULL) {
         check_deletion(x);
     } else if (x->subject.update != NULL) {
         check_update(x);

@@ -263,6 +263,29 @@ def transforms():
         )
 
 
+def deletes():
+    with sluice.Client() as client:
+        client.create_stream("used", shards=1)
+        client.put("used", "k", b"v")
+        with sluice.Consumer("user", "used") as consumer:
+            next(iter(consumer))
+            for name in ("used", "@user"):
+                try:
+                    client.delete_stream(name)
+                    check(f"{name} is in use, and is kept", False)
+                except sluice.Error as e:
+                    advises = e.name == "REFUSED" and "force=True" in str(e)
+                    check(f"{name} is in use, and is kept", advises, str(e))
+        client.delete_stream("@user")
+        with sluice.Consumer("forced", "used") as consumer:
+            next(iter(consumer))
+            client.delete_stream("used", force=True)
+        client.create_stream("unused", shards=1)
+        client.delete_stream("unused")
+        left = {s.name for s in client.list_streams()} & {"used", "unused"}
+        equal("only a stream in use needs force", left, set())
+
+
 def manual():
     """Runs the manual's examples unchanged, in order."""
     with sluice.Client() as client:
@@ -290,4 +313,4 @@ def manual():
         )
 
 
-run("the Python package", streams, puts, iterates, ends, processes, transforms, manual)
+run("the Python package", streams, puts, iterates, ends, processes, transforms, deletes, manual)

@@ -129,13 +129,14 @@ const struct cli_command cli_app_streams = {
     {{.name = NULL}},
     run_streams};
 
-/* Refuses if the application runs, or if that is unknown. Returns the exit status. */
+/* Refuses if the application runs, is protected, or cannot be checked. Returns the exit status. */
 static int check_instances(struct cli *c, const char *group)
 {
     if (!cli_open(c)) {
         return CLI_FAILED;
     }
-    struct readers_check *check = readers_check_open("", group, READERS_INSTANCES);
+    struct readers_check *check =
+        readers_check_open("", group, cli_is_forced(c) ? READERS_PROTECTION : READERS_INSTANCES);
     cli_run_series(c, readers_check_series(check));
     int status = cli_refuse_deletion(c, readers_check_result(check), "application", c->words[0]);
     readers_check_close(check);
@@ -149,7 +150,7 @@ static int run_delete(struct cli *c)
     Sluice__StreamReply *reply;
     app_group(c->words[0], group);
     m.name = group;
-    int status = cli_flag(c, "force") ? CLI_DONE : check_instances(c, group);
+    int status = check_instances(c, group);
     if (status != CLI_DONE) {
         return status;
     }

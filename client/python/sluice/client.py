@@ -103,7 +103,11 @@ class Client:
                 raise
 
     def delete_stream(self, name: str, *, force: bool = False) -> None:
-        """Deletes a stream. ``force`` also deletes records that a paused or failing backup lacks."""
+        """Deletes a stream.
+
+        Without ``force``, it raises the error ``REFUSED`` if the stream is being read, a shard has
+        no leader, or a paused or failing backup lacks its records.
+        """
         with self._connection() as native:
             _native.stream_delete(native, name, force)
 

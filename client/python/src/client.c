@@ -3,8 +3,11 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <unistd.h>
 
+#include "client/common/stream_readers.h"
 #include "native.h"
+#include "proto/internal_stream.h"
 
 enum { READ_BATCH_MAX = 1000 }; /* maximum number of records passed to Python in one callback */
 
@@ -143,6 +146,38 @@ static PyObject *stream_create(PyObject *self, PyObject *args)
     Py_RETURN_NONE;
 }
 
+static void wait_for_request(const struct series_request *r)
+{
+    usleep(r->delay_ms * 1000);
+}
+
+/* Checks a deletion as the command line does. Returns false with an exception set. */
+static bool check_deletion(struct sluice *s, const Sluice__StreamDelete *m)
+{
+    bool is_application = internal_stream_is(m->name, INTERNAL_APPLICATION);
+    if (m->force && !is_application) {
+        return true;
+    }
+    struct readers_check *check = readers_check_open("", m->name,
+                                                     !is_application ? READERS_ALL
+                                                     : m->force      ? READERS_PROTECTION
+                                                                     : READERS_INSTANCES);
+    Py_BEGIN_ALLOW_THREADS
+    request_series_run(readers_check_series(check), s, wait_for_request);
+    Py_END_ALLOW_THREADS
+    const struct stream_readers *found = readers_check_result(check);
+    struct strbuf refusal = {0};
+    if (PyErr_Occurred() == NULL &&
+        readers_prevent_deletion(found, is_application ? "application" : "stream",
+                                 internal_stream_key(m->name), &refusal)) {
+        strbuf_puts(&refusal, found->protected_table == NULL ? ", or pass force=True" : "");
+        native_raise(SLUICE_E_REFUSED, refusal.data);
+    }
+    strbuf_free(&refusal);
+    readers_check_close(check);
+    return PyErr_Occurred() == NULL;
+}
+
 static PyObject *stream_delete(PyObject *self, PyObject *args)
 {
     (void)self;
@@ -152,8 +187,9 @@ static PyObject *stream_delete(PyObject *self, PyObject *args)
         return NULL;
     }
     struct sluice *s = get_connection(capsule);
-    ProtobufCMessage *reply =
-        s != NULL ? send_request(s, m.name, FRAME_STREAM_DELETE, &m.base) : NULL;
+    ProtobufCMessage *reply = s != NULL && check_deletion(s, &m)
+                                  ? send_request(s, m.name, FRAME_STREAM_DELETE, &m.base)
+                                  : NULL;
     if (reply == NULL) {
         return NULL;
     }

@@ -4,6 +4,14 @@
 #include <stdio.h>
 #include <unistd.h>
 
+static void wait_for_request(const struct series_request *r)
+{
+    if (r->notice != NULL) {
+        fprintf(stderr, "sluice sql: %s\n", r->notice);
+    }
+    usleep(r->delay_ms * 1000);
+}
+
 int streams_run_series(struct streams *streams, struct request_series *s)
 {
     struct sluice *handle;
@@ -11,16 +19,7 @@ int streams_run_series(struct streams *streams, struct request_series *s)
     if (code != 0) {
         return code;
     }
-    for (struct series_request r; s->next(s, &r);) {
-        ProtobufCMessage *reply = NULL;
-        if (r.notice != NULL) {
-            fprintf(stderr, "sluice sql: %s\n", r.notice);
-        }
-        usleep(r.delay_ms * 1000);
-        code = sluice_request(handle, r.kind, r.message, &r.options, &reply);
-        s->reply(s, code, sluice_message(handle), reply);
-        protobuf_c_message_free_unpacked(reply, NULL);
-    }
+    request_series_run(s, handle, wait_for_request);
     streams_release_connection(streams, handle);
     return 0;
 }

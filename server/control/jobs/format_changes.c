@@ -30,16 +30,11 @@ static bool read_changed_formats(const struct cluster_map *map, const char *acco
     return is_valid && !record_formats_equal(copy, *out);
 }
 
-/* Returns a copy of the job with the current formats, or NULL if it has them already. Sets *stream
- * to a source that has changed. */
-static Sluice__JobInfo *copy_with_formats(const struct cluster_map *map, const char *account,
-                                          const Sluice__JobInfo *job, const char **stream)
+Sluice__JobInfo *format_changes_apply(const struct cluster_map *map, const char *account,
+                                      const Sluice__JobInfo *job, const char **stream)
 {
     Sluice__JobInfo *next = NULL;
     struct job_source source, copied;
-    if (map->level < FEATURE_LEVEL_JOB_DEFAULTS || job->deleting) {
-        return NULL;
-    }
     for (size_t i = 0; job_get_source(job, i, &source); i++) {
         Sluice__RecordFormats *formats;
         if (read_changed_formats(map, account, job, &source, &formats)) {
@@ -53,6 +48,14 @@ static Sluice__JobInfo *copy_with_formats(const struct cluster_map *map, const c
         }
     }
     return next;
+}
+
+static Sluice__JobInfo *copy_with_formats(const struct cluster_map *map, const char *account,
+                                          const Sluice__JobInfo *job, const char **stream)
+{
+    return map->level >= FEATURE_LEVEL_JOB_DEFAULTS && !job->deleting
+               ? format_changes_apply(map, account, job, stream)
+               : NULL;
 }
 
 static bool has_state(const Sluice__JobInfo *job)

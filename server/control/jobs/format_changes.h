@@ -9,6 +9,11 @@
 #include "server/state/cluster_map.h"
 #include "sluice.pb-c.h"
 
+/* Returns a copy of the job with the formats that an update gives it, or NULL if it has them
+ * already. Sets *stream to a source that has changed. */
+Sluice__JobInfo *format_changes_apply(const struct cluster_map *map, const char *account,
+                                      const Sluice__JobInfo *job, const char **stream);
+
 /* Returns the job's next version, which the caller frees, or NULL if its formats are current or it
  * cannot follow them by itself. */
 Sluice__JobInfo *format_changes_follow(const struct cluster_map *map, const char *account,

@@ -110,7 +110,7 @@ check "the printed command undoes it" undo
 check "for both partitions" offsets_are '[7,9]'
 
 check "a log group is deleted" answer y 0 logs delete app
-check "after a point" says "sluice cluster restore $url --at 20"
+check "after a point" says "sluice cluster restore $url --at 20.* --passphrase-file FILE$"
 check "its name is free" exits 0 "$sluice" logs create app
 
 check "a window needs a unit" exits 2 "$sluice" store set "$url" --recovery-window 7

@@ -170,15 +170,55 @@ class World:
             "policy", "set", self.name, "-", text=json.dumps({"Statement": statement})
         )
 
-    def make_query_edit(self):
-        job = call("job_list", {"kind": "QUERY", "name": self.name})[1]["jobs"][0]
-        job["query"]["text"] = job["query"]["text"].replace(
-            "GROUP BY", "WHERE v > 0 GROUP BY"
+    def await_minute(self):
+        time.sleep(61)
+
+    def protect_table(self):
+        client = connect_aws("dynamodb")
+
+        def add_protection(params, **_):  # Debian 12's botocore does not have the member
+            body = json.loads(params["body"]) | {"DeletionProtectionEnabled": True}
+            params["body"] = json.dumps(body).encode()
+
+        client.meta.events.register("before-call.dynamodb.CreateTable", add_protection)
+        client.create_table(
+            TableName=self.name + "-CoordinatorState",
+            KeySchema=[{"AttributeName": "key", "KeyType": "HASH"}],
+            AttributeDefinitions=[{"AttributeName": "key", "AttributeType": "S"}],
+            BillingMode="PAY_PER_REQUEST",
         )
+
+    def make_edit(self, settings=None, column=None):
+        job = call("job_list", {"kind": "QUERY", "name": self.name})[1]["jobs"][0]
+        job["query"].update(settings or {})
+        job["query"]["inputs"][0]["columns"][0].update(column or {})
         return {
             "change": "UPDATE",
             "job": {key: job[key] for key in ("kind", "name", "query", "table")},
         }
+
+    def make_query_edit(self):
+        edit = self.make_edit()
+        query = edit["job"]["query"]
+        query["text"] = query["text"].replace("GROUP BY", "WHERE v > 0 GROUP BY")
+        return edit
+
+    def make_layout_edit(self):
+        edit = self.make_edit()
+        edit["job"]["query"]["text"] = "-- a comment\n" + edit["job"]["query"]["text"]
+        return edit
+
+    def make_format_edit(self):
+        return self.make_edit({"source_format": "debezium"})
+
+    def make_memory_edit(self):
+        return self.make_edit({"memory_mib": 128})
+
+    def make_type_edit(self):
+        return self.make_edit(column={"type": "INTEGER"})
+
+    def make_path_edit(self):
+        return self.make_edit(column={"path": "$.w"})
 
     def delete_by_kinesis(self):
         connect_aws("kinesis").delete_stream(StreamName=self.name)
@@ -220,13 +260,12 @@ def run_without_loss(o):
 
 
 def run_with_loss(o, loss):
-    has_yes = o.command and "--yes" in sluice(*o.command.split()[:2], "--help")
+    usage = o.command and sluice(*o.command.split()[:2], "--help")
     world = World(o, loss.steps)
     paths = [path for path in list_paths(o) if path in loss.paths]
     for path in paths:  # only a loss that --yes accepts can be accepted by an answer
-        succeeds, output = world.attempt(
-            path, answer="n" if loss.waiver == "--yes" else "y"
-        )
+        consent = "--yes" if loss.needs_yes and path == "script" else None
+        succeeds, output = world.attempt(path, consent, "n" if loss.waiver == "--yes" else "y")
         check(f"{o.name}, {path}: {loss.name} prevents it", not succeeds, output)
         if path in ("script", "sql") and loss.waiver:
             check(
@@ -234,7 +273,12 @@ def run_with_loss(o, loss):
                 loss.waiver in output,
                 output,
             )
-    if has_yes and loss.waiver != "--yes":
+        if o.command.startswith("logs") and path == "script":
+            check(f"{o.name}: it names the group", f"log group {world.name}:" in output, output)
+    if loss.waiver is None and o.command and "--force" in usage:
+        for path in [path for path in paths if path in ("script", "api")]:
+            check(f"{o.name}, {path}: force does not help", not world.attempt(path, "--force")[0])
+    if "--yes" in usage and loss.waiver != "--yes" and "script" in paths:
         succeeds, output = world.attempt("script", "--yes")
         check(f"{o.name}: --yes does not accept {loss.name}", not succeeds, output)
     check(f"{o.name}: with {loss.name}, nothing has changed", not world.has_changed())
@@ -246,6 +290,11 @@ def run_with_loss(o, loss):
             world.attempt(path, loss.waiver),
         )
         world = None
+    if "sql" in paths and loss.waiver == "--force":  # which `sluice sql` does not have
+        world = World(o, loss.steps)
+        advice = re.search("'sluice ([^']* --force)'", world.attempt("sql")[1])
+        status, output = run(SLUICE, *advice[1].split()) if advice else (1, "no advice")
+        check_done(f"{o.name}, sql: the advice for {loss.name}", world, (status == 0, output))
 
 
 def run_during_pause(operations):
@@ -253,8 +302,13 @@ def run_during_pause(operations):
     deleted = []
     deletion = OPERATIONS[0]
     saved = [World(deletion, []) for _ in range(3 * (deletion in operations))]
+    limits = [o for o in operations if o.name in ("shorten a retention", "limit a stream's size")]
+    limited = [World(o, ["put_records"]) for o in limits]
     sluice("store", "point")
     sluice("store", "pause")
+    for world in limited:
+        title = f"{world.operation.name}: with saved records, it"
+        check_done(title, world, world.attempt("api"))
     for world, path in zip(saved[:2], ("script", "api"), strict=False):
         check(f"{path}: a saved stream needs no force", *world.attempt(path))
         check(f"{path}: it is removed during the pause", until(10, world.has_changed))

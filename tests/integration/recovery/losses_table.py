@@ -16,6 +16,7 @@ class Loss:
     waiver: str | None  # the option that accepts it; the API's is always "force"
     needs_pause: bool = False  # of the backup, before the steps
     paths: tuple = ("terminal", "script", "sql", "api")  # on which it is unnamed
+    needs_yes: bool = False  # a script must also accept the loss that the command names
 
 
 @dataclass
@@ -65,6 +66,9 @@ GROUP = {
     "start": {"kind": "LATEST"},
 }
 
+COMPACTED = ["stream create NAME --shards 2 --cleanup compact"]
+MOVED_KEYS = Loss("deletions", ["put_records"], "--force")
+LIMITED = Loss("records", ["stream update NAME --retention-size 1025", "put_records"], "--yes")
 READER = Loss("a reading job", [HOOK, DELIVERY], "--force")
 READING_APPLICATION = Loss("a running application", ["join_application"], "--force")
 EXPIRED = ["stream trim NAME_in --all"]
@@ -74,9 +78,21 @@ ENCRYPTED = Loss(
 )
 
 
-def unsaved(*steps):
-    return Loss(
-        "records that the backup lacks", list(steps), "--force", needs_pause=True
+def unsaved(*steps, needs_yes=False):
+    name = "records that the backup lacks"
+    return Loss(name, list(steps), "--force", needs_pause=True, needs_yes=needs_yes)
+
+
+def edit_query(name, setup, method, keeps_state=False):
+    """An update by the JSON API, which stores the query exactly as it is sent."""
+    return Operation(
+        f"update a query's {name}",
+        "native job_change.UPDATE",
+        setup,
+        "-o json query describe NAME",
+        pattern=r'"version": ?1\b',
+        api=("job_change", method),
+        losses=[] if keeps_state else [STATE],
     )
 
 
@@ -110,7 +126,53 @@ OPERATIONS = [
         pattern='"open_shards": ?2',
         command="shard split NAME 0",
         api=("stream_reshard", {"name": "NAME", "kind": "SPLIT", "shard": 0}),
-        losses=[Loss("deletions", ["stream update NAME --cleanup compact"], "--force")],
+        losses=[Loss("deletions", ["stream update NAME --cleanup compact", "put_records"], "--force")],
+    ),
+    Operation(
+        "split an unused compacted stream",
+        "sluice shard split",
+        COMPACTED,
+        "-o json stream describe NAME",
+        pattern='"open_shards": ?3',
+        command="shard split NAME 0",
+        losses=[MOVED_KEYS],
+    ),
+    Operation(
+        "turn compaction on, with more shards",
+        "sluice stream update",
+        STREAM,
+        "-o json stream describe NAME",
+        pattern='"cleanup": ?"compact|"open_shards": ?2',
+        command="stream update NAME --cleanup compact --shards 2",
+        losses=[MOVED_KEYS],
+    ),
+    Operation(
+        "compact a stream without keys",
+        "native stream_update",
+        ["stream create NAME --mode on-demand"],
+        "stream describe NAME --configs",
+        pattern=r"cleanup.policy\W+compact",
+        command="stream update NAME --cleanup compact",
+        api=("stream_update", {"name": "NAME", "topic": {"cleanup": "COMPACT"}}),
+        losses=[Loss("deletions", ["stream update NAME --distribution auto"], None)],
+    ),
+    Operation(
+        "turn compaction off",
+        "native stream_update",
+        [*STREAM, "stream update NAME --cleanup compact"],
+        "stream describe NAME --configs",
+        pattern=r"cleanup.policy\W+compact",
+        command="stream update NAME --cleanup delete",
+        api=("stream_update", {"name": "NAME", "topic": {"cleanup": "DELETE"}}),
+        losses=[
+            LIMITED,
+            Loss(
+                "old records",
+                ["stream update NAME --retention 1m", "put_records", "await_minute"],
+                "--force",
+                paths=("api",),
+            ),
+        ],
     ),
     Operation(
         "shorten a retention",
@@ -119,7 +181,11 @@ OPERATIONS = [
         "stream describe NAME --configs",
         pattern=r"\b360000\b",
         command="stream update NAME --retention 6m",
-        losses=[Loss("records", ["put_records"], "--yes")],
+        api=("stream_update", {"name": "NAME", "topic": {"retention_ms": 360000}}),
+        losses=[
+            Loss("records", ["put_records"], "--yes", paths=COMMAND),
+            unsaved("put_records", needs_yes=True),
+        ],
     ),
     Operation(
         "limit a stream's size",
@@ -130,7 +196,10 @@ OPERATIONS = [
         command="stream update NAME --retention-size 1025",
         api=("stream_update", {"name": "NAME", "topic": {"retention_bytes": 1025}}),
         others={"kafka": "limit_by_kafka"},
-        losses=[Loss("records", ["put_records"], "--yes", paths=COMMAND), unsaved()],
+        losses=[
+            Loss("records", ["put_records"], "--yes", paths=COMMAND),
+            unsaved("put_records", needs_yes=True),
+        ],
     ),
     Operation(
         "turn compaction on",
@@ -140,7 +209,10 @@ OPERATIONS = [
         pattern=r"cleanup.policy\W+compact",
         command="stream update NAME --cleanup compact",
         api=("stream_update", {"name": "NAME", "topic": {"cleanup": "COMPACT"}}),
-        losses=[Loss("records", ["put_records"], "--yes", paths=COMMAND), unsaved()],
+        losses=[
+            Loss("records", ["put_records"], "--yes", paths=COMMAND),
+            unsaved("put_records", needs_yes=True),
+        ],
     ),
     Operation(
         "delete a log group",
@@ -162,7 +234,7 @@ OPERATIONS = [
             "log_group_change",
             {"change": "SIZE", "group": {"name": "NAME", "max_bytes": 100 << 20}},
         ),
-        losses=[unsaved()],
+        losses=[unsaved("put_event")],
     ),
     Operation(
         "delete a view",
@@ -184,6 +256,15 @@ OPERATIONS = [
         sql=f"CREATE OR REPLACE {EDITED}",
         api=("job_change", "make_query_edit"),
         losses=[STATE],
+    ),
+    edit_query("memory", [*VIEW, *EXPIRED], "make_memory_edit", keeps_state=True),
+    edit_query("layout", [*VIEW, *EXPIRED], "make_layout_edit", keeps_state=True),
+    edit_query("format", VIEW, "make_format_edit"),
+    edit_query("declared type", VIEW, "make_type_edit"),
+    edit_query("declared path", VIEW, "make_path_edit"),
+    edit_query("inferred path", [step for step in VIEW if "columns" not in step], "make_path_edit"),
+    edit_query(
+        "memory after new formats", [*VIEW, "stream formats NAME_in debezium"], "make_memory_edit"
     ),
     Operation(
         "restart a query",
@@ -214,7 +295,7 @@ OPERATIONS = [
         "app list",
         command="app delete NAME",
         api=("stream_delete", {"name": "@NAME"}),
-        losses=[READING_APPLICATION],
+        losses=[READING_APPLICATION, Loss("a protected table", ["protect_table"], None)],
     ),
     Operation(
         "delete a function",
