@@ -19,7 +19,7 @@ int key_rights_check_batch(const struct rights *r, const struct caller *caller,
 bool key_rights_avoid_lockout(const struct rights *r, const struct caller *caller,
                               const struct cluster_key *key);
 /* Authorizes replacing a stream's key, after which the old key's policy no longer protects the
- * records that are rewritten. Returns 0, or DENIED if that policy does not let the caller read them. */
+ * rewritten records. Returns 0, or DENIED if that policy does not let the caller read them. */
 int key_rights_check_replacement(const struct rights *r, const struct caller *caller,
                                  const struct map_stream *s, char err[ERR_MAX]);
 

@@ -12,7 +12,6 @@
 #include "server/state/map/map_compaction.h"
 #include "server/state/map/map_log_group.h"
 #include "server/state/map/map_origins.h"
-#include "server/state/map/map_log_group.h"
 #include "server/state/map/map_view.h"
 
 const struct map_stream *map_internal_owner(const struct cluster_map *m, const char *account,
