@@ -99,6 +99,13 @@ must "an unfit column is cast" follow_step 'A SELECT fails if a value does not f
     s/SELECT id, \(price, name, .* typed\) WHERE id IS/SELECT @ AS id, \1 WHERE @ IS/
     /SELECT @ AS id/s/@/TRY_CAST(try(data->>'id') AS INTEGER)/g
     /^check .one that does not fit is told/d"
+must "failed puts are read" follow_step "Python's \`flush()\` and" compat/python_producer.py '
+    /^def inherited_future/,/^$/s/lifetime_s=600/&, on_error=lambda *_: None/
+    /^def \(destructor_at_exit\|logging_to_the_producer\)/,/^def /s/put("missing", .*)$/&.exception()/
+    /^def ignored_failures/,/^$/s/put_all(.*)$/[future.exception() for future in &]/'
+must "loops acknowledge" follow_step 'A second loop over a Python consumer' compat/python_consumer.py '
+    /^def loops_continue/,/^def /s/) + \(asyncio\|take\)/); consumer.acknowledge(); seen += \1/g
+    /^def forked_consumer/,/^def /s/assert take(records, 4)/consumer.acknowledge(); &/'
 for script in compat/python sql/sql integration/sql/queries script/cli_delivery \
     integration/jobs/mappings; do
     run "the release's ${script##*/} test" new new "$script"
