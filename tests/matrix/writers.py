@@ -184,8 +184,10 @@ def kafka_transaction(stream, records):
 
 
 def console(stream, records):
+    """A search would send a tombstone to the partition of the key's earlier records."""
     for record in records:
-        cluster.call_console("put", {"stream": stream.name} | formats.to_json(record))
+        request = {"stream": stream.name, "search": "hash"}
+        cluster.call_console("put", request | formats.to_json(record))
 
 
 FUNCTIONS = {
