@@ -203,7 +203,7 @@ function renderStore(
 			tag(store.state.toLowerCase(), stateKinds[store.state]),
 			stream?.excluded && [" ", tag("stream excluded", "warn")],
 			" ",
-			h("code", {}, store.url),
+			h("code", { class: "wrap" }, store.url),
 		),
 		listProblems(store).map((text) => h("p", {}, text)),
 		h(
