@@ -463,20 +463,6 @@ static void read_again(struct shard_batches *b)
     shard_unpin(s);
 }
 
-void shard_batches_end_before(struct shard_batches_read *read, unsigned batch, int code,
-                              const char *reason)
-{
-    struct batch_read *r = &read->read;
-    while (r->n > batch) {
-        r->next_offset -= r->counts[--r->n];
-        journal_unpin(&r->reads[r->n]);
-    }
-    if (r->n == 0) {
-        read->code = code;
-        read->why = reason;
-    }
-}
-
 static void read_finished(struct shard_batches_read *read)
 {
     struct batch_read *r = &read->read;

@@ -80,6 +80,20 @@ static int authorize_key(struct shard *s, const struct caller *caller, const uin
                           "this node has not loaded the stream's policies");
 }
 
+void shard_batches_end_before(struct shard_batches_read *read, unsigned batch, int code,
+                              const char *reason)
+{
+    struct batch_read *r = &read->read;
+    while (r->n > batch) {
+        r->next_offset -= r->counts[--r->n];
+        journal_unpin(&r->reads[r->n]);
+    }
+    if (r->n == 0) {
+        read->code = code;
+        read->why = reason;
+    }
+}
+
 void shard_lock_filter_read(struct shard_batches_read *read)
 {
     const struct shard_batches *b = read->owner;
