@@ -23,9 +23,10 @@ must "it gets records" exits 0 "$sluice" put orders "$work/lines"
 check "0 replicas are a usage error" exits 2 "$sluice" stream update orders --replicas 0
 check "more replicas than nodes are refused" exits 1 "$sluice" stream update orders --replicas 4
 check "  with the remedy" says 'only 3 nodes can hold them: add nodes'
-check "other settings precede a refused count" exits 1 "$sluice" stream update orders \
+check "a refused count changes no other setting" exits 1 "$sluice" stream update orders \
     --replicas 4 --retention 48h
-check "  and are reported" says 'other settings were changed'
+check "  as it says" says 'nothing was changed'
+check "  and the stream shows" prints '.retention_hours == 24' stream describe orders
 check "--strict fails for one replica" exits 5 "$sluice" cluster check --strict
 check "  and says so" says 'With --strict'
 check "the count is raised" exits 0 "$sluice" stream update orders --replicas 3
