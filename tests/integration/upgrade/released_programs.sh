@@ -100,6 +100,7 @@ must "an unfit column is cast" follow_step 'A SELECT fails if a value does not f
     /SELECT @ AS id/s/@/TRY_CAST(try(data->>'id') AS INTEGER)/g
     /^check .one that does not fit is told/d"
 must "failed puts are read" follow_step "Python's \`flush()\` and" compat/python_producer.py '
+    s/^@scenario(stderr=r".Afailed to store 1 record \[.*/@scenario()/
     /^def inherited_future/,/^$/s/lifetime_s=600/&, on_error=lambda *_: None/
     /^def \(destructor_at_exit\|logging_to_the_producer\)/,/^def /s/put("missing", .*)$/&.exception()/
     /^def ignored_failures/,/^$/s/put_all(.*)$/[future.exception() for future in &]/'
